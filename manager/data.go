@@ -3,13 +3,16 @@ package manager
 import (
 	"cmp"
 	"context"
+	"path/filepath"
 	"slices"
 
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/internal/policy/accept"
 	"github.com/regent/regent/internal/policy/rehearsal"
 	"github.com/regent/regent/internal/policy/stamp"
+	"github.com/regent/regent/manager/internal/copies"
 	"github.com/regent/regent/manager/internal/stamps"
+	"github.com/regent/regent/manager/internal/stream"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/machine"
@@ -33,6 +36,18 @@ func (n *Node) newStamps() *stamps.Stamper {
 			n.agent.Post(machine.Remarked{App: app, Kind: status.RemarkStamp, Text: trouble})
 		},
 	})
+}
+
+// newCopies connects the copies of the apps' data to the node's other parts.
+func (n *Node) newCopies(stamper *stamps.Stamper) *copies.Copies {
+	c := copies.New(copies.Settings{
+		Self: n.Name(), Dir: filepath.Join(n.dir.Path, "copies"), Stamps: stamper, Status: n.agent.Status, Log: n.log,
+		Stream: func() stream.Settings {
+			return stream.Settings{Conn: n.client.Conn, Cluster: n.client.Cluster, Self: n.Name(), Keys: n.cookies.Authority, Log: n.log}
+		},
+	})
+	n.onClose(c.Close)
+	return c
 }
 
 // acceptData lets the next start of an app's group use the data of this node.

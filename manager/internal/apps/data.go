@@ -7,8 +7,10 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/policy/copying"
 	"github.com/regent/regent/internal/policy/rehearsal"
 	"github.com/regent/regent/internal/policy/stamp"
+	"github.com/regent/regent/manager/internal/copies"
 	"github.com/regent/regent/manager/internal/stamps"
 	"github.com/regent/regent/manager/internal/workload"
 	"github.com/regent/regent/manager/run/samehost"
@@ -27,8 +29,13 @@ const (
 func (r *Reloader) WatchData(ctx context.Context) {
 	watches := map[*config.App]*dataWatch{}
 	hadLease := false // until then, the node may not have read the records
+	var configured *config.Config
 	for st := range r.Agent.Statuses(ctx) {
 		c, wanted := r.Agent.Config(), map[*config.App]bool{}
+		if c != configured {
+			configured = c
+			r.configureCopies(c)
+		}
 		hadLease = hadLease || st.Session != ""
 		for i := range c.Apps {
 			if app := &c.Apps[i]; len(app.Data) > 0 && hadLease {
@@ -48,16 +55,26 @@ func (r *Reloader) WatchData(ctx context.Context) {
 		}
 		for app, is := range wanted {
 			if is && watches[app] == nil {
-				w := &dataWatch{Reloader: r, app: app, dirs: workload.Of(r.Runners.definition(c, *app)).VisibleData(), wake: make(chan struct{}, 1)}
+				w := &dataWatch{Reloader: r, app: app, dirs: workload.Of(r.Runners.definition(c, *app)).VisibleData(), copier: r.Runners.Copies.Of(app.Name)}
 				w.stop, watches[app] = async.Start(ctx, w.run), w
 			} else if is {
-				async.Offer(watches[app].wake, struct{}{})
+				async.Offer(watches[app].copier.Wake(), struct{}{}) // the record may have changed
 			}
 		}
 	}
 	for _, w := range watches {
 		w.stop()
 	}
+}
+
+func (r *Reloader) configureCopies(c *config.Config) {
+	all := map[policy.App]copies.Data{}
+	for _, app := range c.Apps {
+		if app.CopyEvery > 0 {
+			all[app.Name] = workload.Of(r.Runners.definition(c, app)).Copied()
+		}
+	}
+	r.Runners.Copies.Configure(all)
 }
 
 // findApp returns an empty app if the status lacks it.
@@ -71,15 +88,16 @@ func findApp(st *machine.Status, name policy.App) *status.App {
 // dataWatch looks at the directories of one app.
 type dataWatch struct {
 	*Reloader
-	app  *config.App
-	dirs []stamps.Dir
-	wake chan struct{} // the record may have changed
-	stop func()
+	app    *config.App
+	dirs   []stamps.Dir
+	copier *copies.Copier
+	stop   func()
 }
 
 func (w *dataWatch) run(ctx context.Context) {
 	var told stamp.Report
 	var seen policy.Revision
+	var seenCopy copying.Report
 	var next time.Time
 	tell := func(report stamp.Report) {
 		if report != told && ctx.Err() == nil {
@@ -87,20 +105,22 @@ func (w *dataWatch) run(ctx context.Context) {
 			w.Agent.Post(machine.DataChecked{App: w.app.Name, Report: report})
 		}
 	}
-	for ; len(w.dirs) > 0 && ctx.Err() == nil; async.ReceiveWithin(ctx, w.wake, async.UntilBeat(suspectEvery)) {
+	for ; len(w.dirs) > 0 && ctx.Err() == nil; async.ReceiveWithin(ctx, w.copier.Wake(), async.UntilBeat(suspectEvery)) {
 		if a := findApp(w.Agent.Status(), w.app.Name); a.FailedHere {
 			w.Runners.Stamps.UndoFailedStart(ctx, rehearsal.Group(a))
 		}
+		copied := w.copier.Report()
 		stored, err := w.Runners.Stamps.Watched(w.app.Name)
 		if err != nil {
 			tell(stamp.Report{State: stamp.Unfit, Problem: "can't read the record of the data: " + err.Error()})
 			next = time.Time{}
 			continue
-		} else if stored.Rev == seen && time.Now().Before(next) {
+		} else if stored.Rev == seen && copied == seenCopy && time.Now().Before(next) {
+			w.copier.Steer(stored.Record, told.Holder)
 			continue
 		}
 		var report stamp.Report
-		looked := async.Go(func() { report = w.look(ctx, stored.Record) })
+		looked := async.Go(func() { report = w.look(ctx, stored.Record, copied) })
 		if !async.ReceiveWithin(ctx, looked, dataAnswerMax) {
 			tell(stamp.Report{State: stamp.Unfit, Problem: "the node can't look at the app's data. Look for a mount that hangs"})
 			async.Receive(ctx, looked)
@@ -108,17 +128,19 @@ func (w *dataWatch) run(ctx context.Context) {
 			continue
 		}
 		tell(report)
+		seenCopy = copied
+		w.copier.Steer(stored.Record, told.Holder)
 		if seen, next = stored.Rev, time.Now().Add(suspectEvery/2); report.State == stamp.Fit && report.IsCopy && report.Lag == 0 && report.Copied == 0 {
 			next = next.Add(min(dataEvery, w.app.MaxLag/5) - suspectEvery)
 		}
 	}
 }
 
-func (w *dataWatch) look(ctx context.Context, r stamp.Record) stamp.Report {
+func (w *dataWatch) look(ctx context.Context, r stamp.Record, copied copying.Report) stamp.Report {
 	if st := w.Agent.Status(); w.app.Schedule.IsSet() && findApp(st, w.app.Name).Node == st.Node {
 		w.Runners.Stamps.KeepIdle(ctx, w.app.Name, w.dirs)
 	}
-	return w.Runners.Stamps.Look(ctx, r, w.dirs)
+	return w.copier.Look(ctx, copied, func() stamp.Report { return w.Runners.Stamps.Look(ctx, r, w.dirs) })
 }
 
 // checkData returns why the owner of an app could not start it again on the directories that c names. It may hang.

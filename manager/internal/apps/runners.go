@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/manager/agent"
+	"github.com/regent/regent/manager/internal/copies"
 	"github.com/regent/regent/manager/internal/floatingip"
 	"github.com/regent/regent/manager/internal/guard"
 	"github.com/regent/regent/manager/internal/handover"
@@ -115,6 +116,7 @@ type Settings struct {
 	Logs      *applog.Logs
 	Handovers *handover.Carrier
 	Stamps    *stamps.Stamper
+	Copies    *copies.Copies
 	Deadline  func() time.Duration // when the lease ends
 	Abort     func(app policy.App, reason error)
 	Remark    func(machine.Remarked)
@@ -174,7 +176,7 @@ func (a *Runners) describe() ([]machine.AppConfig, agent.Definitions) {
 func (a *Runners) makeRunners() {
 	a.keepUnits()
 	host := workload.Host{
-		Owner: a.Owner, Guard: a.Guard, Pool: a.pool, Logins: a.Logins, Logs: a.Logs, Handovers: a.Handovers, Stamps: a.Stamps,
+		Owner: a.Owner, Guard: a.Guard, Pool: a.pool, Logins: a.Logins, Logs: a.Logs, Handovers: a.Handovers, Stamps: a.Stamps, Copies: a.Copies,
 		Deadline: a.Deadline, Abort: a.Abort, Remark: a.Remark, Log: a.Log, Files: a.Dirs.files, OtherFiles: a.Dirs.otherFiles,
 	}
 	a.runners, a.cleanups, a.cleanupErrors = maps.Clone(a.runners), maps.Clone(a.cleanups), map[policy.App]string{}

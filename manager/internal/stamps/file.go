@@ -34,6 +34,7 @@ type Dir struct {
 	Mount  bool
 	MaxLag time.Duration
 	Late   bool // see stamp.Found
+	Kept   bool // the same
 }
 
 // ErrLate is the answer of Dir.Locate if only a start can find the directory.
@@ -44,6 +45,7 @@ type opened struct {
 	stamp.Found
 
 	root   *os.Root // nil: the directory is missing or unreadable
+	path   string
 	info   fs.FileInfo
 	file   string
 	device uint64 // of a missing directory: that of its nearest parent
@@ -52,12 +54,13 @@ type opened struct {
 
 // open reads the directory. Close the result.
 func (d Dir) open(ctx context.Context, app policy.App) *opened {
-	o := &opened{Found: stamp.Found{Name: d.Name, Mount: d.Mount, MaxLag: d.MaxLag, Late: d.Late}, file: filePrefix + string(app)}
+	o := &opened{Found: stamp.Found{Name: d.Name, Mount: d.Mount, MaxLag: d.MaxLag, Late: d.Late, Kept: d.Kept}, file: filePrefix + string(app)}
 	path, err := d.Locate(ctx)
 	if err != nil {
 		o.Unreadable, o.OutOfSight, o.late = err.Error(), true, errors.Is(err, ErrLate)
 		return o
 	}
+	o.path = path
 	if o.info, err = os.Stat(path); errors.Is(err, fs.ErrNotExist) {
 		o.Empty, o.device = true, deviceAbove(path)
 	} else if err == nil && !o.info.IsDir() {

@@ -122,6 +122,7 @@ func (o *owner) tryToBegin(ctx context.Context, epoch policy.Epoch, dirs []Dir) 
 			return err
 		}
 	}
+	stored.Bases = stamp.BasesAfter(stored.Record, found, entries)
 	stored.Record, found = stamp.AsSeen(stored.Record, found)
 	o.checked = false
 	if !restart {

@@ -13,14 +13,7 @@ import (
 	"github.com/regent/regent/policy/config"
 )
 
-// CheckCopied returns why a directory of the app must be neither sent nor replaced. nodeDir is the node's data directory.
-// It blocks if a disk hangs.
-func (w Workload) CheckCopied(path, nodeDir string) error {
-	d := w.def
-	d.NodeDir = nodeDir
-	return d.checkCopied(path)
-}
-
+// checkCopied returns why a directory of the app must be neither sent nor replaced. It blocks if a disk hangs.
 func (d Definition) checkCopied(path string) error {
 	dir := realPath(path)
 	why := d.copyRefusal(dir)

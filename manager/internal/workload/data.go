@@ -25,7 +25,7 @@ func (d Definition) stamped() (dirs []stamps.Dir) {
 		}
 	}
 	for _, s := range d.Data {
-		dirs = append(dirs, stamps.Dir{Name: string(s), Locate: d.locator(s), MaxLag: d.MaxLag, Late: disks{d}.groupMayAttach()})
+		dirs = append(dirs, stamps.Dir{Name: string(s), Locate: d.locator(s), MaxLag: d.MaxLag, Late: disks{d}.groupMayAttach() && d.CopyEvery == 0, Kept: d.CopyEvery > 0})
 	}
 	return dirs
 }

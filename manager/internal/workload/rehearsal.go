@@ -39,9 +39,10 @@ func portOf(c policy.Check) uint16 {
 	return uint16(n)
 }
 
-// MayBeCopies returns the directories of which each node may have its own copy. Those on a disk move with the app.
+// MayBeCopies returns the directories of which each node may have its own copy. Those on a disk move with the app,
+// and so do those whose copies regent keeps.
 func (w Workload) MayBeCopies() []stamps.Dir {
-	return slices.DeleteFunc(w.VisibleData(), func(d stamps.Dir) bool { return w.def.onDisk(d.Name) })
+	return slices.DeleteFunc(w.VisibleData(), func(d stamps.Dir) bool { return d.Kept || w.def.onDisk(d.Name) })
 }
 
 // StampDisks is for the owner. Package stamps explains it.

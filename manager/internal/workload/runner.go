@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/regent/regent/manager/internal/copies"
 	"github.com/regent/regent/manager/internal/guard"
 	"github.com/regent/regent/manager/internal/keys"
 	"github.com/regent/regent/manager/internal/stamps"
@@ -26,6 +27,7 @@ type Host struct {
 	Logs      *applog.Logs
 	Handovers run.Handovers
 	Stamps    *stamps.Stamper
+	Copies    *copies.Copies
 	Deadline  func() time.Duration // when the lease ends
 	Abort     func(app policy.App, reason error)
 	Remark    func(machine.Remarked)

@@ -1,0 +1,247 @@
+package copies
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/policy/copying"
+	"github.com/regent/regent/internal/policy/stamp"
+	"github.com/regent/regent/manager/internal/dircopy"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
+)
+
+// Copier begins the copies of one app, keeps them away from its starts, and reports on them.
+type Copier struct {
+	node    *Copies
+	app     policy.App
+	log     *slog.Logger
+	keeper  *dircopy.Keeper
+	limiter *rate.Limiter // for all standbys together
+	changed chan struct{}
+
+	turn      chan struct{} // has a value while somebody uses the keeper
+	replacing sync.Mutex    // keeps a look away from a commit
+	recovered atomic.Bool   // no commit is half done
+
+	mu       sync.Mutex
+	data     Data
+	schedule copying.Schedule
+	attempt  *attempt // nil: none is under way
+	holds    int
+	made     policy.Time // changes with each commit, so that a Look follows
+	database copying.Database
+	searched bool // database describes what the directories have now
+}
+
+func (c *Copier) configure(d Data) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.data = d
+	if d.Every == 0 && c.attempt != nil {
+		c.attempt.cancel()
+	}
+	setBandwidth(c.limiter, d.Bandwidth)
+}
+
+func (c *Copier) present() Data {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.data
+}
+
+// Wake has a value when Report or Steer should be called. Others may send to it too.
+func (c *Copier) Wake() chan struct{} { return c.changed }
+
+func (c *Copier) wake() { async.Offer(c.changed, struct{}{}) }
+
+// source describes what this node would copy now.
+func (c *Copier) source(r stamp.Record, holder node.Name) copying.Source {
+	st := c.node.Status()
+	s := copying.Source{Every: c.present().Every, Round: appIn(st, c.app).CopyRound}
+	for _, e := range r.Dirs {
+		s.Since, s.Final = max(s.Since, e.Since), max(s.Final, e.Final)
+	}
+	mayAnswer := func(n status.Node) bool {
+		return n.Name == holder && (n.State == status.NodeUp || n.State == status.NodeSuspect)
+	}
+	if holder != c.node.Self && s.Since != 0 && r.Accepted == "" && slices.ContainsFunc(st.Nodes, mayAnswer) {
+		s.Holder = holder
+	}
+	return s
+}
+
+// Steer begins a copy if one is due. The holder is that of the last Look. Call it at least once a second.
+func (c *Copier) Steer(r stamp.Record, holder node.Name) {
+	if c.present().Every == 0 {
+		return
+	}
+	source := c.source(r, holder)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if a := c.attempt; a != nil {
+		if c.schedule.IsOutdated(source) || source.Holder != a.source.Holder {
+			a.cancel()
+		}
+		return
+	}
+	if c.holds > 0 {
+		source.Holder = ""
+	}
+	if now := c.node.now(); now >= c.schedule.DueAt(source) {
+		c.schedule.Begin(now, source)
+		ctx, cancel := context.WithCancel(c.node.life)
+		c.attempt = &attempt{Copier: c, data: c.data, source: source, runsHere: c.holds > 0, cancel: cancel, shownAt: time.Now()}
+		go c.attempt.run(ctx)
+	}
+}
+
+// errOvertaken ends an attempt without a result.
+var errOvertaken = errors.New("the data has another holder")
+
+// conclude notes the result of an attempt.
+func (c *Copier) conclude(ctx context.Context, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	defer c.wake()
+	now := c.node.now()
+	before := c.schedule.Fill(now, copying.Report{})
+	c.attempt = nil
+	switch {
+	case err == nil:
+		c.schedule.Succeeded(now)
+	case ctx.Err() == nil && !errors.Is(err, errOvertaken):
+		c.log.Debug("a copy of the data has failed", "cause", err)
+		c.schedule.Failed(now, failureOf(err), shorten(err.Error()))
+	}
+	if after := c.schedule.Fill(now, copying.Report{}); after.Failure != "" && after.Failure != before.Failure {
+		c.log.Warn("the node can't copy the app's data", "cause", err)
+	}
+}
+
+func failureOf(err error) copying.Failure {
+	switch {
+	case errors.Is(err, dircopy.ErrNoRsync):
+		return copying.NoRsync
+	case errors.Is(err, dircopy.ErrFull):
+		return copying.Full
+	case errors.Is(err, stamp.ErrShared):
+		return copying.Shared
+	}
+	return copying.Failed
+}
+
+// shorten fits a text into the heartbeats. It may quote the name of a file.
+func shorten(text string) string {
+	const textMax = 400
+	text = status.OneLine(text)
+	policy.ShortenTexts([]*string{&text}, textMax)
+	return text
+}
+
+// Report does no I/O. Call it before you get the record for Look, so that a round is never reported before its result.
+func (c *Copier) Report() copying.Report {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.data.Every == 0 {
+		return copying.Report{}
+	}
+	r := copying.Report{}
+	if c.attempt != nil {
+		r = c.attempt.progress()
+	}
+	hasDatabase := c.database != copying.Database{}
+	r.Every, r.Database = policy.Duration(c.data.Every), c.database
+	r.Made = c.made
+	r.Undecided = hasDatabase && c.data.Databases == ""
+	r.Waits = (hasDatabase || !c.searched) && c.data.Databases != config.DatabaseCopiesUse
+	return c.schedule.Fill(c.node.now(), r)
+}
+
+// Look calls judge() while the directories are whole, and adds the result of Report. It may hang.
+func (c *Copier) Look(ctx context.Context, copied copying.Report, judge func() stamp.Report) stamp.Report {
+	var r stamp.Report
+	if err := c.recover(ctx); err != nil {
+		r = stamp.Report{State: stamp.Unfit, Problem: "can't finish a copy of the data: " + shorten(err.Error())}
+	} else {
+		c.replacing.Lock()
+		r = judge()
+		c.replacing.Unlock()
+	}
+	if r.Holds {
+		copied = copying.Report{Every: copied.Every, Round: copied.Round}
+		c.mu.Lock()
+		c.searched = false // the app may create a database
+		c.mu.Unlock()
+	} else {
+		copied.Made = r.Copy.Made
+	}
+	if copied.Every > 0 {
+		if err := dircopy.Check(); err != nil {
+			copied.Failure, copied.Error = copying.NoRsync, err.Error()
+		}
+	}
+	if aside := c.keeper.Aside(); len(aside) > 0 {
+		copied.Aside, copied.AsideCount = aside[0], len(aside)
+	}
+	r.Copy = copied
+	return r
+}
+
+func (c *Copier) recover(ctx context.Context) error {
+	if c.recovered.Load() {
+		return nil
+	}
+	return c.inTurn(ctx, func() error {
+		err := c.keeper.Recover()
+		c.recovered.Store(err == nil)
+		return err
+	})
+}
+
+// inTurn calls work() after all earlier work. It returns when ctx ends, also if a disk hangs.
+func (c *Copier) inTurn(ctx context.Context, work func() error) error {
+	if !async.Send(ctx, c.turn, struct{}{}) {
+		return context.Cause(ctx)
+	}
+	var err error
+	done := async.Go(func() {
+		defer func() { <-c.turn }()
+		err = work()
+	})
+	if !async.Receive(ctx, done) {
+		return context.Cause(ctx)
+	}
+	return err
+}
+
+// Hold makes the directories ready for a start, and keeps all copies out of them until release is called.
+// The caller must call release also after an error.
+func (c *Copier) Hold(ctx context.Context) (release func(), _ error) {
+	c.mu.Lock()
+	c.holds++
+	if c.attempt != nil {
+		c.attempt.cancel()
+	}
+	c.mu.Unlock()
+	release = sync.OnceFunc(func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.holds--
+	})
+	if err := c.inTurn(ctx, func() error { return c.keeper.Settle(ctx) }); err != nil {
+		return release, fmt.Errorf("%w: can't finish a copy: %w", stamp.ErrRefused, err)
+	}
+	return release, nil
+}

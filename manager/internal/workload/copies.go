@@ -1,0 +1,49 @@
+package workload
+
+import (
+	"github.com/regent/regent/manager/internal/copies"
+	"github.com/regent/regent/manager/run"
+	"github.com/regent/regent/policy"
+)
+
+// copyBar is the promise that no copy replaces the data of this app while an instance may use it. It comes before the stamps.
+type copyBar policy.App
+
+// copyBarsOf covers the whole group, because any member may use the data. The data of a job is in use only during its own runs.
+// An app gets its bars also without the key "copy_every", which comes and goes without a restart.
+func copyBarsOf(d Definition) (bars []Resource) {
+	if len(d.Data) > 0 {
+		bars = append(bars, copyBar(d.Name))
+	}
+	for _, name := range d.Config.Together(d.Name) {
+		if other, ok := d.Config.App(name); ok && name != d.Name && len(other.Data) > 0 && !other.Schedule.IsSet() {
+			bars = append(bars, copyBar(name))
+		}
+	}
+	return bars
+}
+
+func (copyBar) Refusal() error { return nil }
+
+func (copyBar) Problems() Problems { return nil }
+
+func (b copyBar) Take(h Host, i *run.Instance, _ run.Start) (func() error, error) {
+	if h.Copies == nil {
+		return nil, nil
+	}
+	release, err := h.Copies.Of(policy.App(b)).Hold(i.Ending())
+	return func() error {
+		release()
+		return nil
+	}, err
+}
+
+// Copied describes the app's data for its copies.
+func (w Workload) Copied() copies.Data {
+	d := w.def
+	return copies.Data{
+		Dirs: w.VisibleData(), Every: d.CopyEvery, Bandwidth: int64(d.CopyBandwidth), Databases: d.DatabaseCopies,
+		NumericIDs: d.Compose != "", // the users of a container are not those of its machine
+		MakeVolume: w.MakeVolume, Check: d.checkCopied,
+	}
+}

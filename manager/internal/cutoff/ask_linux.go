@@ -17,9 +17,10 @@ import (
 
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/policy/harm"
+	"github.com/regent/regent/manager/internal/halfopen"
 )
 
-// pingLead spares the peers a connection if a ping is answered. MariaDB blocks a host after 100 connections without a login.
+// pingLead spares the peers a handshake if a ping is answered.
 const pingLead = 100 * time.Millisecond
 
 var errAnswered = errors.New("a machine has answered")
@@ -49,11 +50,9 @@ func anyAnswers(ctx context.Context, all []netip.AddrPort) bool {
 // answersConnect counts the refusal of a peer, whose network may drop pings. That of a gateway or a neighbour is the last resort,
 // because this machine's own firewall may have sent it.
 func answersConnect(ctx context.Context, to netip.AddrPort) bool {
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", to.String())
-	if err != nil {
+	if err := halfopen.Probe(ctx, to); err != nil {
 		return errors.Is(err, syscall.ECONNREFUSED) && (to.Port() != discardPort || !canPing())
 	}
-	_ = conn.Close()
 	return true
 }
 

@@ -3,7 +3,6 @@ package standbys
 import (
 	"context"
 	"errors"
-	"net"
 	"net/netip"
 	"os"
 	"slices"
@@ -11,6 +10,7 @@ import (
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/policy/rehearsal"
 	"github.com/regent/regent/internal/policy/standby"
+	"github.com/regent/regent/manager/internal/halfopen"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/machine"
@@ -103,18 +103,16 @@ func (s *Standbys) remember(ctx context.Context, app policy.App, found []standby
 	}
 }
 
-// connect opens a TCP connection to each endpoint, and closes it without a word.
+// connect probes each endpoint. The app sees no connection.
 func connect(ctx context.Context, endpoints []netip.AddrPort) []standby.Port {
 	ctx, cancel := context.WithTimeout(ctx, standby.ConnectMax)
 	defer cancel()
 	return async.Map(endpoints, func(to netip.AddrPort) standby.Port {
 		found := standby.Port{Address: to.String()}
-		conn, err := new(net.Dialer).DialContext(ctx, "tcp", to.String())
-		if err == nil {
-			_ = conn.Close()
-		} else if call, ok := errors.AsType[*os.SyscallError](err); ok {
+		err := halfopen.Probe(ctx, to)
+		if call, ok := errors.AsType[*os.SyscallError](err); ok {
 			found.Error = call.Err.Error()
-		} else {
+		} else if err != nil {
 			found.Error = "no answer"
 		}
 		return found

@@ -6,6 +6,7 @@ import (
 
 	"github.com/coreos/go-systemd/v22/dbus"
 
+	"github.com/regent/regent/manager/internal/packages"
 	"github.com/regent/regent/manager/internal/systemd"
 )
 
@@ -65,6 +66,9 @@ func markerOf(name string) os.FileInfo {
 func Interruption(name string) string {
 	if markerOf(name) != nil {
 		return ""
+	}
+	if packages.MayBeInstalling() { // a start by hand could run half of the new files
+		return "down: its unit was stopped through systemd, as in an upgrade. The node waits until the packages are installed"
 	}
 	return fmt.Sprintf("down: its unit was stopped through systemd, as in an upgrade. The node waits for: systemctl start %s", name)
 }

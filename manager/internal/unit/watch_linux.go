@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/manager/internal/packages"
 	"github.com/regent/regent/manager/internal/systemd"
 	"github.com/regent/regent/manager/run/samehost"
 )
@@ -39,7 +40,7 @@ func watch(ctx context.Context, name string, kind Kind, st *state, seen os.FileI
 // awaitReturn returns nil as soon as the unit runs again. If whoever has stopped the unit does not start it, awaitReturn does.
 func awaitReturn(ctx context.Context, name string, kind Kind, st *state) error {
 	defer systemd.StayAwake()()
-	for away := (absence{since: time.Now(), byPackage: installsPackages()}); ; async.Sleep(ctx, 2*systemd.Tick) {
+	for away := (absence{since: time.Now(), byPackage: packages.Installing()}); ; async.Sleep(ctx, 2*systemd.Tick) {
 		s, err := look(ctx, name, *st)
 		if *st = s.state; ctx.Err() != nil {
 			return ctx.Err()
@@ -85,7 +86,7 @@ func look(ctx context.Context, name string, last state) (sight, error) {
 	s.runs = st.runsIn(samehost.Unit(name).Processes())
 	s.marked = markerOf(name) != nil
 	if !s.silent && !s.busy && !s.runs && !s.marked && s.active != "active" { // only a stopped unit waits for it, and /var may hang
-		s.installing = installsPackages()
+		s.installing = packages.Installing()
 	}
 	return s, err
 }
@@ -99,20 +100,6 @@ func startAgain(ctx context.Context, name string, kind Kind, st *state) (err err
 		return fmt.Errorf("%s has not started within %v", name, upgradeWait)
 	}
 	return err
-}
-
-// installsPackages reports whether dpkg, apt or rpm has its lock. It takes no lock itself.
-func installsPackages() bool {
-	locks := []string{"/var/lib/dpkg/lock-frontend", "/var/lib/dpkg/lock", "/var/lib/rpm/.rpm.lock", "/usr/lib/sysimage/rpm/.rpm.lock"}
-	return slices.ContainsFunc(locks, func(path string) bool {
-		f, err := os.Open(path)
-		if err != nil {
-			return false
-		}
-		defer func() { _ = f.Close() }()
-		lock := unix.Flock_t{Type: unix.F_RDLCK}
-		return unix.FcntlFlock(f.Fd(), unix.F_GETLK, &lock) == nil && lock.Type != unix.F_UNLCK
-	})
 }
 
 // requirementsAreBack reports whether the unit has stopped along with a unit that it requires, and that unit runs again.
@@ -129,7 +116,7 @@ func requirementsAreBack(ctx context.Context, name string, st state) (back bool)
 		}
 		return nil
 	})
-	return back && !installsPackages()
+	return back && !packages.Installing()
 }
 
 // hurryNode tells the node of a shutdown. systemd would never do so if the unit is ordered after the node: it waits for the

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/manager/internal/packages"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/internal/replaced"
 )
@@ -15,7 +16,9 @@ const programEvery = 5 * time.Second
 // original files. Nobody waits for it, because the disk may hang.
 func watchProgram(i *run.Instance, b body, c *child) {
 	var w replaced.Watcher
+	upgrade := replaced.Upgrade{Runs: packages.Installing}
+	look := func() string { return w.Look(b.processes(c)) }
 	for pause := 10 * time.Millisecond; !async.ReceiveWithin(context.Background(), c.exited, pause) && i.Ending().Err() == nil; pause = min(10*pause, programEvery) {
-		i.MarkReplaced(w.Look(b.processes(c)))
+		i.MarkReplaced(upgrade.Filter(look))
 	}
 }

@@ -1,0 +1,5 @@
+//go:build !linux
+
+package packages
+
+func isLocked(string) bool { return false }

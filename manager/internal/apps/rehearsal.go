@@ -1,11 +1,10 @@
 package apps
 
 import (
-	"cmp"
 	"errors"
-	"fmt"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/manager/internal/lacks"
 	"github.com/regent/regent/manager/internal/workload"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy"
@@ -19,13 +18,13 @@ func (r *Reloader) Workload(c *config.Config, app *config.App) workload.Workload
 
 // CheckTakeover returns why this node, a standby, could not start a group now. It does not rely on the last regular look.
 func (r *Reloader) CheckTakeover(group []policy.App) error {
-	return cmp.Or(async.Map(group, func(member policy.App) error {
+	return lacks.Join(async.Map(group, func(member policy.App) error {
 		err := samehost.AwaitDisk(answerMax, func() error { return r.Runners.examine(r.Agent.Config(), member, false) })
 		if errors.Is(err, samehost.ErrDiskHangs) {
 			err = errNoAnswer
 		}
 		if err != nil && len(group) > 1 {
-			return fmt.Errorf("%s: %w", member, err)
+			return lacks.Of(string(member), err)
 		}
 		return err
 	})...)

@@ -11,6 +11,7 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager/agent"
+	"github.com/regent/regent/manager/internal/lacks"
 	"github.com/regent/regent/manager/internal/workload"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
@@ -62,13 +63,19 @@ func (s *suspects) all() map[policy.App]suspicion {
 	return maps.Clone(s.apps)
 }
 
-// broken returns the text of each problem that is still there.
-func (s *suspects) broken() map[policy.App]string {
-	texts := map[policy.App]string{}
-	for app, suspect := range s.all() {
-		if suspect.problem != nil {
-			texts[app] = suspect.problem.Error()
+// broken returns the text of each problem that is still there. The status has one text for a whole group, that of its first
+// broken member. So each text includes the later members.
+func (s *suspects) broken(c *config.Config) map[policy.App]string {
+	all, texts := s.all(), map[policy.App]string{}
+	for app, suspect := range all {
+		if suspect.problem == nil {
+			continue
 		}
+		errs, group := []error{suspect.problem}, c.Together(app)
+		for _, later := range group[slices.Index(group, app)+1:] {
+			errs = append(errs, lacks.Of(string(later), all[later].problem))
+		}
+		texts[app] = lacks.Brief(lacks.Join(errs...))
 	}
 	return texts
 }
@@ -137,7 +144,7 @@ func (a *Runners) markBroken(apps []machine.AppConfig) {
 		})
 	})
 	async.ReceiveWithin(context.Background(), done, time.Second) // a program may be on a mount that hangs
-	broken := a.suspects.broken()
+	broken := a.suspects.broken(c)
 	for i := range apps {
 		apps[i].Broken, apps[i].Rechecked = broken[apps[i].App]
 	}
@@ -174,7 +181,7 @@ func (r *Reloader) WatchProblems(ctx context.Context, clock agent.Clock) {
 		}
 		r.mu.Lock()
 		if len(due) > 0 && used == r.Agent.Config() { // after a reload, the result is outdated
-			report.Broken = r.Runners.suspects.broken()
+			report.Broken = r.Runners.suspects.broken(used)
 			r.Agent.Post(report)
 		}
 		r.mu.Unlock()

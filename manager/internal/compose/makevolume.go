@@ -38,7 +38,7 @@ func (p App) MakeVolume(ctx context.Context, name config.Storage) error {
 func (m Model) createVolume(ctx context.Context, d Daemon, key string) error {
 	r := m.Volumes[key]
 	if r.External {
-		return &Lack{missing: []external{{"volume", r.Name}}}
+		return Lack{external{"volume", r.Name}}
 	}
 	labels, err := m.volumeLabels(ctx, key)
 	if err != nil {

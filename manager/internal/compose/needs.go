@@ -18,32 +18,36 @@ import (
 	"strings"
 
 	"github.com/regent/regent/internal/disk"
+	"github.com/regent/regent/manager/internal/lacks"
+	"github.com/regent/regent/manager/internal/sockets"
 	"github.com/regent/regent/manager/internal/systemd"
 	"github.com/regent/regent/policy"
 )
 
 // findImages also notes what the images add to the services.
 func (m Model) findImages(ctx context.Context, d Daemon) error {
+	var errs []error
 	for _, name := range m.names() {
 		s, verb := m.Services[name], "pull"
 		if s.Build != nil {
 			verb = "build"
 		}
 		if err := d.get(ctx, "/images/"+m.imageOf(name)+"/json", &s.image); errors.Is(err, ErrNotFound) {
-			return fmt.Errorf("the image %s of the service %s is missing. To get it, %s", m.imageOf(name), name, m.advice(verb+" "+name))
+			errs = append(errs, fmt.Errorf("the image %s of the service %s is missing. To get it, %s", m.imageOf(name), name, m.advice(verb+" "+name)))
 		} else if err != nil {
 			return err
 		}
 	}
-	return nil
+	return lacks.Join(errs...)
 }
 
 // findFiles looks for the files that Docker does not make. For any other bind mount, it makes a directory.
 func (m Model) findFiles() error {
+	var errs []error
 	for i, all := range []map[string]resource{m.Configs, m.Secrets} {
 		for _, key := range slices.Sorted(maps.Keys(all)) {
 			if _, err := os.Stat(all[key].File); all[key].File != "" && err != nil {
-				return fmt.Errorf("the %s %s: %w. Copy it to this machine", []string{"config", "secret"}[i], key, err)
+				errs = append(errs, fmt.Errorf("the %s %s: %w. Copy it to this machine", []string{"config", "secret"}[i], key, err))
 			}
 		}
 	}
@@ -56,28 +60,30 @@ func (m Model) findFiles() error {
 				source = r.Options["device"]
 			}
 			if source != "" && disk.Missing(source) {
-				return fmt.Errorf("%w. Copy it to this machine", &fs.PathError{Op: "the service " + name + " mounts", Path: source, Err: fs.ErrNotExist})
+				errs = append(errs, fmt.Errorf("%w. Copy it to this machine", &fs.PathError{Op: "the service " + name + " mounts", Path: source, Err: fs.ErrNotExist}))
 			}
 		}
 	}
-	return nil
+	return lacks.Join(errs...)
 }
 
 // findDevices leaves out privileged services, for which Docker ignores a missing device.
 func (m Model) findDevices() error {
+	var errs []error
 	for _, name := range m.names() {
 		for _, device := range m.Services[name].Devices {
 			if !m.Services[name].Privileged && path.IsAbs(string(device)) && disk.Missing(string(device)) {
-				return fmt.Errorf("the device %s of the service %s is missing. Connect it, or take this node out of the app's list", device, name)
+				errs = append(errs, fmt.Errorf("the device %s of the service %s is missing. Connect it, or take this node out of the app's list", device, name))
 			}
 		}
 	}
-	return nil
+	return lacks.Join(errs...)
 }
 
 // findPorts looks for published ports that another program has. It binds none, because that could make a start fail.
 // A port must be taken both before and after the look at the containers, because one of them may start or stop meanwhile.
-func (m Model) findPorts(all []Container, before []listener) error {
+func (m Model) findPorts(all []Container, before []sockets.Listener) error {
+	var errs []error
 	var own []forward
 	for _, c := range all {
 		if m.Has(c) && c.State.Running {
@@ -89,12 +95,12 @@ func (m Model) findPorts(all []Container, before []listener) error {
 	for _, name := range m.names() {
 		for _, p := range m.Services[name].Ports {
 			isOwn := func(f forward) bool { return f.Protocol == p.Protocol && f.Port == p.number() }
-			if m.Services[name].NetworkMode != "host" && slices.ContainsFunc(before, p.collides) && !slices.ContainsFunc(own, isOwn) && slices.ContainsFunc(listeners("/proc"), p.collides) {
-				return fmt.Errorf("the port %d/%s of the service %s is in use. Stop the program that has it. To find that, run: ss --%[2]s -lpn sport = :%[1]d", p.number(), p.Protocol, name)
+			if m.Services[name].NetworkMode != "host" && slices.ContainsFunc(before, p.collides) && !slices.ContainsFunc(own, isOwn) && slices.ContainsFunc(sockets.Listeners("/proc"), p.collides) {
+				errs = append(errs, fmt.Errorf("the port %d/%s of the service %s is in use. Stop the program that has it. To find that, run: ss --%[2]s -lpn sport = :%[1]d", p.number(), p.Protocol, name))
 			}
 		}
 	}
-	return nil
+	return lacks.Join(errs...)
 }
 
 // number returns 0 if Docker chooses the port.
@@ -104,8 +110,8 @@ func (p port) number() uint16 {
 }
 
 // collides reports whether Docker certainly could not bind the port.
-func (p port) collides(l listener) bool {
-	if l.protocol != p.Protocol || l.Port() != p.number() {
+func (p port) collides(l sockets.Listener) bool {
+	if l.Protocol != p.Protocol || l.Port() != p.number() {
 		return false
 	}
 	ip, err := netip.ParseAddr(p.HostIP)
@@ -137,20 +143,22 @@ func (m Model) otherContainer(ctx context.Context, d Daemon, filter, value strin
 
 // checkNames looks for other containers that have a container_name of the project.
 func (m Model) checkNames(ctx context.Context, d Daemon) error {
+	var errs []error
 	for _, name := range m.names() {
 		if wanted := m.Services[name].ContainerName; wanted != "" {
 			if other, err := m.otherContainer(ctx, d, "name", "^/"+regexp.QuoteMeta(wanted)+"$"); err != nil {
 				return err
 			} else if other != "" {
-				return fmt.Errorf("another container has the container_name of the service %s. Run: docker rename %s %[2]s-old", name, wanted)
+				errs = append(errs, fmt.Errorf("another container has the container_name of the service %s. Run: docker rename %s %[2]s-old", name, wanted))
 			}
 		}
 	}
-	return nil
+	return lacks.Join(errs...)
 }
 
 // checkNetworks looks for networks of the project that somebody else has made. compose refuses them before version 5.4.
 func (m Model) checkNetworks(ctx context.Context, d Daemon) error {
+	var errs []error
 	for _, key := range slices.Sorted(maps.Keys(m.Networks)) {
 		var found struct {
 			Name   string
@@ -161,10 +169,10 @@ func (m Model) checkNetworks(ctx context.Context, d Daemon) error {
 			continue
 		}
 		if version, _ := m.compose(ctx, "version", "--short").Output(); checksLabels.Match(version) {
-			return fmt.Errorf("the network %s exists, but compose has not made it for this project. Give it external: true, or run: docker network rm %[1]s, and then %s", r.Name, m.advice("create"))
+			errs = append(errs, fmt.Errorf("the network %s exists, but compose has not made it for this project. Give it external: true, or run: docker network rm %[1]s, and then %s", r.Name, m.advice("create")))
 		}
 	}
-	return nil
+	return lacks.Join(errs...)
 }
 
 var checksLabels = regexp.MustCompile(`^v?(2\.|5\.[0-3]\.)`)
@@ -176,31 +184,25 @@ func (m Model) resources() map[string]map[string]resource {
 	return map[string]map[string]resource{"network": m.Networks, "volume": m.Volumes}
 }
 
-// Lack is the error for missing external networks and volumes. Only Beside knows what other apps make.
-type Lack struct {
-	missing []external
-	next    error // the problem that remains without them
+// Lack is the error for a missing external network or volume. Only Beside knows what other apps make.
+type Lack struct{ external }
+
+func (l Lack) Error() string {
+	return fmt.Sprintf("the external %s %s is missing. If another project makes it, run compose create for that one. Otherwise run: docker %[1]s create %[2]s", l.kind, l.name)
 }
 
-func (l *Lack) Error() string {
-	return fmt.Sprintf("the external %s %s is missing. If another project makes it, run compose create for that one. Otherwise run: docker %[1]s create %[2]s", l.missing[0].kind, l.missing[0].name)
-}
-
-// findExternals returns a Lack, or else next.
-func (m Model) findExternals(ctx context.Context, d Daemon, next error) error {
-	lack := Lack{next: next}
+// findExternals joins a Lack for each missing one.
+func (m Model) findExternals(ctx context.Context, d Daemon) error {
+	var errs []error
 	for _, kind := range slices.Sorted(maps.Keys(m.resources())) {
 		all := m.resources()[kind]
 		for _, key := range slices.Sorted(maps.Keys(all)) {
 			if r := all[key]; r.External && errors.Is(d.get(ctx, "/"+kind+"s/"+r.Name, &struct{}{}), ErrNotFound) {
-				lack.missing = append(lack.missing, external{kind, r.Name})
+				errs = append(errs, Lack{external{kind, r.Name}})
 			}
 		}
 	}
-	if len(lack.missing) > 0 {
-		return &lack
-	}
-	return next
+	return lacks.Join(errs...)
 }
 
 // Neighbour is another app with the key compose.
@@ -210,31 +212,30 @@ type Neighbour struct {
 	StartsFirst bool // it is in the same group, and starts earlier
 }
 
-// Beside names the app that makes what is missing, because a network that is made by hand would keep that app from starting.
-// Nothing is missing if that app always starts first.
-func (l *Lack) Beside(others []Neighbour, hurry bool) error {
+// Beside takes the result of Check. For each Lack, it names the app that makes what is missing, because a network that is made
+// by hand would keep that app from starting. Nothing is missing if that app always starts first.
+func Beside(problems error, others []Neighbour, hurry bool) error {
 	ctx, cancel := context.WithTimeout(context.Background(), systemd.Patience(hurry))
 	defer cancel()
-	missing := slices.Clone(l.missing)
-	var advice error
+	left := lacks.Split(problems)
 	for _, other := range others {
 		d, err := other.Project.spec.Connect(ctx)
 		if err != nil {
 			continue
 		}
 		m, _ := other.Project.spec.load(ctx, d)
-		if i := slices.IndexFunc(l.missing, m.brings); other.StartsFirst {
-			missing = slices.DeleteFunc(missing, m.brings)
-		} else if i >= 0 && advice == nil {
-			advice = fmt.Errorf("the external %s %s is missing, which the app %s makes. To make it, %s", l.missing[i].kind, l.missing[i].name, other.Name, m.advice("create"))
+		for i, problem := range lacks.Split(problems) {
+			lack, ok := problem.(Lack)
+			switch {
+			case !ok || !m.brings(lack.external):
+			case other.StartsFirst:
+				left[i] = nil
+			case left[i] == lack:
+				left[i] = fmt.Errorf("the external %s %s is missing, which the app %s makes. To make it, %s", lack.kind, lack.name, other.Name, m.advice("create"))
+			}
 		}
 	}
-	if len(missing) == 0 {
-		return l.next
-	} else if advice != nil {
-		return advice
-	}
-	return &Lack{missing, l.next}
+	return lacks.Join(left...)
 }
 
 func (m Model) brings(e external) bool {

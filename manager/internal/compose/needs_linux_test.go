@@ -11,6 +11,9 @@ import (
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/manager/internal/lacks"
+	"github.com/regent/regent/manager/internal/sockets"
 )
 
 func listen(t *testing.T) (net.Listener, netip.AddrPort) {
@@ -30,8 +33,8 @@ func TestAPublishedPortMustBeFree(t *testing.T) {
 		"protocol: tcp, host_ip: 127.0.0.2": "", "protocol: tcp, host_ip: '::'": "", "protocol: sctp": "",
 	} {
 		m := modelOf(t, "{name: web, services: {shop: {ports: [{published: '"+number+"', "+keys+"}]}}}")
-		says(t, keys, m.findPorts(nil, listeners("/proc")), want)
-		says(t, "the project has the port itself", m.findPorts([]Container{own}, listeners("/proc")), "")
+		says(t, keys, m.findPorts(nil, sockets.Listeners("/proc")), want)
+		says(t, "the project has the port itself", m.findPorts([]Container{own}, sockets.Listeners("/proc")), "")
 		says(t, "a container has just started", m.findPorts(nil, nil), "")
 	}
 }
@@ -51,6 +54,17 @@ func TestFilesAndDevicesThatDockerDoesNotMake(t *testing.T) {
 	}
 }
 
+func TestEveryLackOfAProjectIsNamed(t *testing.T) {
+	_, taken := listen(t)
+	number := strconv.Itoa(int(taken.Port()))
+	m := modelOf(t, "{name: web, services: {a: {image: one, ports: [{published: '"+number+"', protocol: tcp}]}, "+
+		"b: {image: two, devices: [{source: /dev/no-x}, {source: /dev/no-y}]}}, secrets: {key: {file: /no-key}}, networks: {n: {name: front, external: true}}}")
+	err := m.findLacks(t.Context(), newFakeDaemon(t, nil).Daemon, nil, sockets.Listeners("/proc"))
+	for _, want := range []string{"image one", "image two", "port " + number, "/dev/no-x", "/dev/no-y", "/no-key", "network front"} {
+		says(t, want, err, want)
+	}
+}
+
 func TestTheAdviceForAMissingImage(t *testing.T) {
 	for service, want := range map[string]string{
 		"image: shop": "run in /srv/web: COMPOSE_PROFILES='a b' docker compose --file stack.yml pull s", "image: shop, build: {}": "build s", "build: {}": "the image web-s of",
@@ -66,14 +80,13 @@ func TestANetworkOfAnotherProject(t *testing.T) {
 	must(t, os.WriteFile(dir+"/compose.yaml", []byte("{name: edge, networks: {outer: {name: front}}}"), 0o600),
 		os.WriteFile(dir+"/docker", []byte("#!/bin/sh\nexec /bin/cat compose.yaml\n"), 0o700))
 	edge := Neighbour{Name: "edge", Project: NewApp("edge.compose", dir+"/compose.yaml", "", []string{"PATH=" + dir, "DOCKER_HOST=unix://" + d.socket})}
-	lack, ok := errors.AsType[*Lack](modelOf(t, "networks: {front: {name: front, external: true}}").findExternals(t.Context(), d.Daemon, errors.New("the next problem")))
-	if !ok {
-		t.Fatal("the network is not missing")
-	}
-	says(t, "no app makes it", lack.Beside(nil, false), "docker network create front")
-	says(t, "edge makes it", lack.Beside([]Neighbour{edge}, false), "the app edge makes. To make it, run in "+dir+": docker compose create")
+	lack := lacks.Join(modelOf(t, "networks: {front: {name: front, external: true}}").findExternals(t.Context(), d.Daemon), errors.New("the next problem"))
+	says(t, "no app makes it", Beside(lack, nil, false), "docker network create front")
+	says(t, "edge makes it", Beside(lack, []Neighbour{edge}, false), "the app edge makes. To make it, run in "+dir+": docker compose create")
 	edge.StartsFirst = true
-	says(t, "edge starts first", lack.Beside([]Neighbour{edge}, false), "the next problem")
+	if err := Beside(lack, []Neighbour{edge}, false); err == nil || err.Error() != "the next problem" {
+		t.Errorf("edge starts first: %v", err)
+	}
 
 	m := modelOf(t, "{name: web, networks: {front: {name: handmade}, new: {name: web_new}}}")
 	m.File = dir + "/compose.yaml"
@@ -115,7 +128,7 @@ func TestWhichUDPClientsGetANewWay(t *testing.T) {
 
 func TestALoopbackPortMakesNoServer(t *testing.T) {
 	_, local := listen(t)
-	if got := openPorts([]string{strconv.Itoa(os.Getpid())}); slices.ContainsFunc(got, func(l listener) bool { return l.AddrPort == local }) {
+	if got := openPorts([]string{strconv.Itoa(os.Getpid())}); slices.ContainsFunc(got, func(l sockets.Listener) bool { return l.AddrPort == local }) {
 		t.Errorf("the open ports are %v", got)
 	}
 }

@@ -23,6 +23,8 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/regent/regent/internal/disk"
+	"github.com/regent/regent/manager/internal/lacks"
+	"github.com/regent/regent/manager/internal/sockets"
 )
 
 // Project is what the configuration says about a Compose project.
@@ -68,19 +70,31 @@ func (p Project) Examine(ctx context.Context, d Daemon) (Model, error) {
 	if err = cmp.Or(refusal, err, m.refusal()); err != nil {
 		return m, err
 	}
-	var sockets []listener
+	var before []sockets.Listener
 	if m.publishesPorts() { // the kernel needs milliseconds for the list
-		sockets = listeners("/proc") // before the containers, and again after them: see findPorts
+		before = sockets.Listeners("/proc") // before the containers, and again after them: see findPorts
 	}
 	all, err := d.Containers(ctx, m)
 	if err != nil {
 		return m, err
 	}
-	if err := cmp.Or(m.findImages(ctx, d), m.conflict(all), m.checkVolumes(ctx, d), m.checkAnonymous(ctx, d, all), m.checkNetworks(ctx, d),
-		m.checkNames(ctx, d), m.findPorts(all, sockets), m.findDevices(), m.checkRunning(ctx, d, all)); err != nil {
-		return m, err
+	return m, m.findLacks(ctx, d, all, before)
+}
+
+// findLacks joins all that keeps the project from starting, except what may follow from something else.
+func (m Model) findLacks(ctx context.Context, d Daemon, all []Container, before []sockets.Listener) error {
+	noImage := m.findImages(ctx, d)
+	conflict := m.conflict(all)
+	err := cmp.Or(noImage, conflict, m.checkAnonymous(ctx, d, all), m.checkRunning(ctx, d, all)) // the last three need the images
+	err = lacks.Join(err, m.checkVolumes(ctx, d), m.checkNetworks(ctx, d))
+	if conflict == nil { // that container may have the names and the ports
+		err = lacks.Join(err, m.checkNames(ctx, d), m.findPorts(all, before))
 	}
-	return m, cmp.Or(m.checkInput(ctx), m.findExternals(ctx, d, m.findFiles()))
+	err = lacks.Join(err, m.findDevices())
+	if err == nil {
+		err = m.checkInput(ctx)
+	}
+	return lacks.Join(err, m.findExternals(ctx, d), m.findFiles())
 }
 
 // firstFile returns the first of these names that exists in the project's directory, or "".

@@ -4,71 +4,22 @@ package compose
 
 import (
 	"cmp"
-	"encoding/binary"
 	"net"
 	"net/netip"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/regent/regent/manager/internal/sockets"
 )
 
-// listener is a socket that waits for clients.
-type listener struct {
-	netip.AddrPort
-	protocol, inode string
-}
-
-// listeners returns those of the network in which a process lives. dir is /proc, or the process's directory there.
-func listeners(dir string) (all []listener) {
-	for _, table := range []string{"tcp", "tcp6", "udp", "udp6"} {
-		text, _ := os.ReadFile(dir + "/net/" + table)
-		all = append(all, parseListeners(table[:3], string(text))...)
-	}
-	return all
-}
-
-// parseListeners reads a table of proc_net(5).
-func parseListeners(protocol, table string) (all []listener) {
-	waits := map[string]string{"tcp": "0A", "udp": "07"}[protocol]
-	for line := range strings.Lines(table) {
-		fields := strings.Fields(line)
-		if len(fields) < 10 || fields[3] != waits {
-			continue
-		}
-		words, portText, _ := strings.Cut(fields[1], ":")
-		var raw []byte
-		for word := range slices.Chunk([]byte(words), 8) {
-			n, _ := strconv.ParseUint(string(word), 16, 32)
-			raw = binary.NativeEndian.AppendUint32(raw, uint32(n))
-		}
-		port, _ := strconv.ParseUint(portText, 16, 16)
-		if ip, ok := netip.AddrFromSlice(raw); ok && port > 0 {
-			all = append(all, listener{netip.AddrPortFrom(ip.Unmap(), uint16(port)), protocol, fields[9]})
-		}
-	}
-	return all
-}
-
 // openPorts returns the sockets on which these processes of one container accept packets from outside.
-func openPorts(pids []string) (ports []listener) {
+func openPorts(pids []string) []sockets.Listener {
 	if len(pids) == 0 {
 		return nil
 	}
-	sockets := slices.DeleteFunc(listeners("/proc/"+pids[0]), func(l listener) bool { return l.Addr().IsLoopback() })
-	for _, pid := range pids {
-		if len(sockets) == 0 {
-			break
-		}
-		files, _ := os.ReadDir("/proc/" + pid + "/fd")
-		for _, file := range files {
-			target, _ := os.Readlink("/proc/" + pid + "/fd/" + file.Name())
-			if i := slices.IndexFunc(sockets, func(l listener) bool { return target == "socket:["+l.inode+"]" }); i >= 0 {
-				ports, sockets = append(ports, sockets[i]), slices.Delete(sockets, i, i+1)
-			}
-		}
-	}
-	return ports
+	open := slices.DeleteFunc(sockets.Listeners("/proc/"+pids[0]), func(l sockets.Listener) bool { return l.Addr().IsLoopback() })
+	return sockets.HeldBy(pids, open)
 }
 
 // forward is a published port of a running container.

@@ -16,6 +16,8 @@ import (
 	"os"
 	"path"
 	"slices"
+
+	"github.com/regent/regent/manager/internal/lacks"
 )
 
 // moveVolumes gives a directory to each volume for which the files choose no place. It is named after the volume's key,
@@ -30,12 +32,13 @@ func (m Model) moveVolumes() {
 }
 
 func (m Model) checkVolumes(ctx context.Context, d Daemon) error {
+	var errs []error
 	for _, key := range slices.Sorted(maps.Keys(m.Volumes)) {
 		if _, err := m.checkVolume(ctx, d, m.Volumes[key]); err != nil {
-			return err
+			errs = append(errs, err)
 		}
 	}
-	return nil
+	return lacks.Join(errs...)
 }
 
 // checkVolume refuses a volume that exists with other options, because compose would go on with it. It reports whether

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/manager/internal/sockets"
 	"github.com/regent/regent/manager/internal/systemd"
 )
 
@@ -269,9 +270,9 @@ func (w *watch) listens(c Container, p purpose) bool {
 		return false
 	}
 	pids, _ := os.ReadFile(string(w.cgroup("docker-"+c.ID+".scope")) + "/cgroup.procs")
-	return p.listens || slices.ContainsFunc(openPorts(strings.Fields(string(pids))), func(l listener) bool {
-		_, known := exposed[fmt.Sprint(l.Port(), "/", l.protocol)]
-		return p.servesOn(socket{port: l.Port(), udp: l.protocol == "udp", exposed: known})
+	return p.listens || slices.ContainsFunc(openPorts(strings.Fields(string(pids))), func(l sockets.Listener) bool {
+		_, known := exposed[fmt.Sprint(l.Port(), "/", l.Protocol)]
+		return p.servesOn(socket{port: l.Port(), udp: l.Protocol == "udp", exposed: known})
 	})
 }
 

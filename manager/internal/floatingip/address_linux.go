@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/manager/internal/lacks"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy/config"
@@ -247,7 +248,8 @@ func RemoveLeftovers() {
 func Check(ip config.FloatingIP) error {
 	_, err := (&address{FloatingIP: ip}).find()
 	_, badKernel := listTables()
-	return explain(ip, cmp.Or(err, explainKernel(badKernel), send(unix.AF_PACKET, unix.SOCK_DGRAM, 0, func(int) error { return nil })))
+	noPackets := send(unix.AF_PACKET, unix.SOCK_DGRAM, 0, func(int) error { return nil })
+	return lacks.Join(explain(ip, err), explain(ip, cmp.Or(explainKernel(badKernel), noPackets)))
 }
 
 func explain(ip config.FloatingIP, err error) error {

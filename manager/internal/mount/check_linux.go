@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sync/singleflight"
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/manager/internal/lacks"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy/config"
 )
@@ -37,13 +38,10 @@ func Check(m config.Mount, needs Needs) error {
 		limit = time.Second
 	}
 	_, err := examineWithin(limit, m)
-	if errors.Is(err, errUnread) {
-		return nil
-	}
-	if _, unseen := errors.AsType[unseenError](err); unseen && needs.ComesLater {
-		return nil
-	}
-	return err
+	return lacks.Join(slices.DeleteFunc(lacks.Split(err), func(err error) bool {
+		_, unseen := errors.AsType[unseenError](err)
+		return errors.Is(err, errUnread) || unseen && needs.ComesLater
+	})...)
 }
 
 // LacksMMP reports whether the disk is usable, and would not refuse a second mount by itself.
@@ -84,12 +82,13 @@ func examine(m config.Mount) (v volume, err error) {
 	if v.Path = resolved(m.Path); v.HidesSystem() {
 		return v, fmt.Errorf("%s leads to %s, which belongs to the system. Use a directory of the app", m.Path, v.Path)
 	}
+	var badPath error
 	if info, err := os.Stat(v.Path); err == nil && !info.IsDir() || errors.Is(err, unix.ENOTDIR) {
-		return v, fmt.Errorf("%s is not a directory. Correct mount.path", m.Path)
+		badPath = fmt.Errorf("%s is not a directory. Correct mount.path", m.Path)
 	}
 	tags, err := v.probe()
-	if listed := v.refuseListed(tags); listed != nil || err != nil {
-		return v, cmp.Or(listed, err)
+	if err = lacks.Join(badPath, v.refuseListed(tags), err); err != nil {
+		return v, err
 	}
 	switch v.Type = tags["TYPE"]; {
 	case tags["USAGE"] != "filesystem":

@@ -19,6 +19,7 @@ type parts struct {
 	user, group   string
 	envFiles      []string // without the optional ones; may have wildcards
 	pulls         []string // the units that start with it
+	needs         []string // the units without which it does not start
 }
 
 // program is one command line of a unit.
@@ -67,7 +68,8 @@ func (p parts) mainProgram() string {
 type environment struct {
 	hasAccount    func(database, name string) bool // the database is passwd or group
 	mountedLater  func(file string) bool
-	startsService func() bool // the unit pulls a service that does not run, and that may write its EnvironmentFile
+	loadState     func(unit string) string // empty if the unit is active, or systemd does not tell
+	startsService func() bool              // the unit pulls a service that does not run, and that may write its EnvironmentFile
 }
 
 // missing returns an error for each part that the machine lacks.
@@ -85,9 +87,12 @@ func (p parts) missing(unit string, env environment) (all []error) {
 			all = append(all, fmt.Errorf("%s lacks its program: %w. Install it", unit, err))
 		}
 	}
-	if p.user != "" && !env.hasAccount("passwd", p.user) {
+	noUser := p.user != "" && !env.hasAccount("passwd", p.user)
+	if noUser {
 		all = append(all, fmt.Errorf("%s lacks its user %s. Run: useradd --system %[2]s", unit, p.user))
-	} else if p.group != "" && !env.hasAccount("group", p.group) {
+	}
+	comesWithUser := noUser && p.group == p.user
+	if p.group != "" && !comesWithUser && !env.hasAccount("group", p.group) {
 		all = append(all, fmt.Errorf("%s lacks its group %s. Run: groupadd --system %[2]s", unit, p.group))
 	}
 	for _, file := range p.envFiles {
@@ -96,8 +101,22 @@ func (p parts) missing(unit string, env environment) (all []error) {
 			all = append(all, fmt.Errorf("%s lacks its EnvironmentFile: %w. Copy it to this machine. If the start makes it, write EnvironmentFile=-FILE", unit, err))
 		}
 	}
+	for _, needed := range p.needs {
+		switch env.loadState(needed) {
+		case "masked":
+			all = append(all, fmt.Errorf("%s needs %s, which is masked. Run: systemctl unmask %[2]s", unit, needed))
+		case "not-found":
+			all = append(all, fmt.Errorf("%s needs %s, which does not exist. Install it", unit, needed))
+		}
+	}
 	return all
 }
+
+// MissingParts is the error of Check for a unit that exists. The start of another app may still bring its parts.
+type MissingParts struct{ Joined error }
+
+func (m MissingParts) Error() string { return m.Joined.Error() }
+func (m MissingParts) Unwrap() error { return m.Joined }
 
 // mayMake reports whether an earlier line names the file or its own directory, as a download or a build does.
 func mayMake(earlier []program, file string) bool {

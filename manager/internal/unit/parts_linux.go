@@ -5,11 +5,13 @@ import (
 	"errors"
 	"os/exec"
 	"os/user"
+	"path/filepath"
 	"reflect"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/regent/regent/manager/internal/lacks"
 	"github.com/regent/regent/manager/internal/systemd"
 )
 
@@ -33,7 +35,17 @@ func partsOf(all map[string]any) parts {
 	for _, key := range []string{"Requires", "Wants", "BindsTo"} {
 		p.pulls = append(p.pulls, systemd.Property[[]string](all, key)...)
 	}
+	for _, key := range []string{"Requires", "Requisite", "BindsTo"} {
+		p.needs = append(p.needs, systemd.Property[[]string](all, key)...)
+	}
+	p.needs = slices.DeleteFunc(p.needs, needsNoFile)
+	slices.Sort(p.needs) // systemd's order changes
 	return p
+}
+
+// needsNoFile reports whether a unit is always there, or may appear by itself.
+func needsNoFile(unit string) bool {
+	return unit == "sysinit.target" || slices.Contains([]string{".slice", ".mount", ".device"}, filepath.Ext(unit))
 }
 
 func programsOf(all map[string]any, key string) (lines []program) {
@@ -65,7 +77,18 @@ func (s service) missingParts(p parts) error {
 			return g.Load == "loaded" && g.Active != "active"
 		})
 	}
-	return errors.Join(p.missing(s.Name, environment{func(database, name string) bool { return hasAccount(s.Ctx, database, name) }, mountedLater, startsService})...)
+	loadState := func(name string) string {
+		g, err := s.Other(name).Glance()
+		if err != nil || g.Active == "active" {
+			return ""
+		}
+		return g.Load
+	}
+	exists := func(database, name string) bool { return hasAccount(s.Ctx, database, name) }
+	if all := p.missing(s.Name, environment{exists, mountedLater, loadState, startsService}); len(all) > 0 {
+		return MissingParts{lacks.Join(all...)}
+	}
+	return nil
 }
 
 // hasAccount is false only if the account certainly does not exist. A program without cgo reads only the files in /etc, so getent

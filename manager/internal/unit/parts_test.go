@@ -23,6 +23,7 @@ func TestMissingPartsOfAUnit(t *testing.T) {
 	run := func(args ...string) []program { return []program{{path: args[0], args: args}} }
 	env := environment{
 		hasAccount:   func(_, name string) bool { return name == "www" },
+		loadState:    func(unit string) string { return strings.TrimSuffix(unit, ".socket") },
 		mountedLater: func(file string) bool { return strings.HasPrefix(file, "/srv/") },
 	}
 	for name, c := range map[string]struct {
@@ -39,6 +40,9 @@ func TestMissingPartsOfAUnit(t *testing.T) {
 		"in the search path":  {parts{start: run("there"), searchPath: []string{"/nowhere", dir}}, nil},
 		"in no search path":   {parts{start: run("gone"), searchPath: []string{dir}}, []string{"gone is not in systemd's search path"}},
 		"a group":             {parts{group: "api"}, []string{"its group api"}},
+		"a user and a group":  {parts{user: "api", group: "certs"}, []string{"its user api", "its group certs"}},
+		"the user's group":    {parts{user: "api", group: "api"}, []string{"its user api"}},
+		"required units":      {parts{needs: []string{"loaded.socket", "masked.socket", "not-found.socket"}}, []string{"unmask masked.socket", "not-found.socket, which does not exist"}},
 		"no match":            {parts{envFiles: []string{dir + "/*.conf"}}, []string{"*.conf"}},
 		"downloaded":          {parts{before: run(there, "-o", gone), start: run(gone)}, nil},
 		"in its own root":     {parts{start: run(gone), ownRoot: true}, nil},

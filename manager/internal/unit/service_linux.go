@@ -157,7 +157,7 @@ func (s service) start(kind Kind) (state, error) {
 }
 
 // Check returns why the unit could not start now as an app of this kind. It changes nothing, and gives systemd this much time.
-// If the machine lacks several parts of the unit, the error joins one for each.
+// If the machine lacks parts of the unit, the error is MissingParts.
 func Check(name string, kind Kind, limit time.Duration) error {
 	if err := systemd.CheckMachine(); err != nil {
 		return err

@@ -6,10 +6,10 @@ import (
 	"fmt"
 
 	"github.com/regent/regent/manager/internal/compose"
+	systemdunit "github.com/regent/regent/manager/internal/unit"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/osproc"
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/policy/checkup"
 	"github.com/regent/regent/policy/config"
 )
 
@@ -76,8 +76,7 @@ type command struct{ Definition }
 func (b command) refusal() error { return b.refuseUser() }
 
 func (b command) problems() Problems {
-	fault, err := b.process().Examine(b.Hurry)
-	return append(problemIf(err, "command", checkup.ProgramName(b.Command), fault), b.limitProblems()...)
+	return append(b.examineProgram("command", b.process()), b.limitProblems()...)
 }
 
 func (b command) limitProblems() Problems {
@@ -96,16 +95,13 @@ func (b unit) refusal() error { return b.refuseUser() }
 
 func (b unit) problems() Problems {
 	fault, err := b.process().Examine(b.Hurry)
-	errs := []error{err}
-	if parts, ok := err.(interface{ Unwrap() []error }); ok { // some of them may lie on a disk of the app
-		if errs = parts.Unwrap(); disks(b).groupMayAttach() { // an earlier member may bring them
+	if parts, ok := errors.AsType[systemdunit.MissingParts](err); ok {
+		if disks(b).groupMayAttach() { // an earlier member may bring them
 			return nil
 		}
+		err = parts.Joined
 	}
-	var found Problems
-	for _, err := range errs {
-		found = append(found, problemIf(err, "unit", b.Unit, fault)...)
-	}
+	found := problemIf(err, "unit", b.Unit, fault)
 	if b.groupMayMount() {
 		return b.unlessMountedLater(found)
 	}
@@ -119,8 +115,8 @@ type project struct{ unit }
 
 func (b project) problems() Problems {
 	fault, err := b.process().Examine(b.Hurry)
-	if lack, ok := errors.AsType[*compose.Lack](err); ok {
-		err = lack.Beside(b.neighbours(), b.Hurry)
+	if _, ok := errors.AsType[compose.Lack](err); ok {
+		err = compose.Beside(err, b.neighbours(), b.Hurry)
 	}
 	found := problemIf(err, "compose", b.Compose, fault)
 	if b.groupMayMount() {

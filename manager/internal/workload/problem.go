@@ -4,8 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path/filepath"
 	"slices"
 
+	"github.com/regent/regent/manager/internal/lacks"
 	"github.com/regent/regent/manager/run/osproc"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/checkup"
@@ -24,24 +26,33 @@ type Problem struct {
 // Problems are in the order of the parts: body, resources, checks.
 type Problems []Problem
 
-// Err returns the error of the first problem, or nil.
+// Err names all problems. It is nil if there is none.
 func (all Problems) Err() error {
-	if len(all) == 0 {
-		return nil
+	var errs []error
+	for _, p := range all.distinct() {
+		errs = append(errs, p.Err)
 	}
-	return all[0].Err
+	return lacks.Join(errs...)
+}
+
+// distinct names the user and the directory only once, because all programs of the app share them.
+func (all Problems) distinct() (left Problems) {
+	for _, p := range all {
+		isShared := p.Fault == checkup.NoUser || p.Fault == checkup.NoDirectory
+		if !isShared || !slices.ContainsFunc(left, func(earlier Problem) bool { return earlier.Fault == p.Fault }) {
+			left = append(left, p)
+		}
+	}
+	return left
 }
 
 // ForDoctor returns the problems in the form that "regent doctor" gets.
 func (all Problems) ForDoctor(app policy.App) (found []checkup.Program) {
-	for _, p := range all {
+	for _, p := range all.distinct() {
 		entry := checkup.Program{App: app, Key: p.Key, Name: p.Name, Fault: p.Fault}
 		switch p.Fault {
 		case checkup.Missing, checkup.NotExecutable, checkup.NoInterpreter: // the fault says it all
-		case checkup.NoUser, checkup.NoDirectory: // all programs of the app share these
-			if slices.ContainsFunc(found, func(earlier checkup.Program) bool { return earlier.Fault == p.Fault }) {
-				continue
-			}
+		case checkup.NoUser, checkup.NoDirectory:
 			entry.Name = ""
 		default:
 			entry.Why = p.Err.Error()
@@ -51,20 +62,23 @@ func (all Problems) ForDoctor(app policy.App) (found []checkup.Program) {
 	return found
 }
 
-// problemIf returns no problem if err is nil.
-func problemIf(err error, key, name string, fault checkup.Fault) Problems {
-	if err == nil {
-		return nil
+// problemIf returns a problem for each lack that err names.
+func problemIf(err error, key, name string, fault checkup.Fault) (all Problems) {
+	for _, lack := range lacks.Split(err) {
+		all = append(all, Problem{Key: key, Name: name, Fault: fault, Err: lack})
 	}
-	return Problems{{Key: key, Name: name, Fault: fault, Err: err}}
+	return all
 }
 
 // unusableIf is problemIf for things other than programs and units.
 func unusableIf(err error, key, name string) Problems {
-	if errors.Is(err, fs.ErrPermission) {
-		return problemIf(err, key, name, checkup.NotPermitted)
+	all := problemIf(err, key, name, checkup.Unusable)
+	for i, p := range all {
+		if errors.Is(p.Err, fs.ErrPermission) {
+			all[i].Fault = checkup.NotPermitted
+		}
 	}
-	return problemIf(err, key, name, checkup.Unusable)
+	return all
 }
 
 // program returns a command with the app's user, directory and environment.
@@ -79,9 +93,31 @@ func (d Definition) programProblems(key string, args []string) Problems {
 	if len(args) == 0 {
 		return nil
 	}
-	fault, err := d.program(args).Examine(d.Hurry)
-	if err != nil {
-		err = fmt.Errorf("%s: %w", key, err)
+	all := d.examineProgram(key, d.program(args))
+	for i, p := range all {
+		all[i].Err = fmt.Errorf("%s: %w", key, p.Err)
 	}
-	return problemIf(err, key, checkup.ProgramName(args), fault)
+	return all
+}
+
+// examineProgram goes on without a user or a directory that is missing, to find what else the command lacks.
+func (d Definition) examineProgram(key string, c osproc.Command) Problems {
+	fault, err := c.Examine(d.Hurry)
+	found := problemIf(err, key, checkup.ProgramName(c.Args), fault)
+	switch {
+	case fault == checkup.NoUser && c.User != osproc.User{}:
+		c.User = osproc.User{}
+	case fault == checkup.NoDirectory && !d.mayComeWithDir(c.Args[0]):
+		c.Dir = ""
+	default:
+		return found
+	}
+	return append(found, d.examineProgram(key, c)...)
+}
+
+// mayComeWithDir reports whether a program may appear together with the app's directory. Any path can lead to a mount, through a link.
+func (d Definition) mayComeWithDir(program string) bool {
+	isRelative := !filepath.IsAbs(program) && filepath.Base(program) != program
+	mountsSomething := mayMount(d.App) || d.groupMayMount()
+	return isRelative || d.onDisk(d.Dir) || mountsSomething && belowMountPoint(d.Dir+"/")
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/regent/regent/manager/internal/lacks"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/policy/config"
 )
@@ -38,6 +39,8 @@ func TestProblemsCoverEveryPart(t *testing.T) {
 		{apps: "web: {command: [DIR/no], cleanup: [DIR/no]}", inGo: true, want: "cleanup missing"},
 		{apps: "web: {command: [sh], ready: {exec: [no-such]}, health: {exec: [DIR/no]}, eligible: {exec: [DIR/no]}}", want: "ready missing, health missing, eligible missing"},
 		{apps: "web: {command: [sh], cleanup: [sh], dir: DIR/no}", want: "command no_directory"},
+		{apps: "web: {command: [no-such], user: no-such, dir: DIR/no, ready: {exec: [no-such]}}", want: "command no_user, command no_directory, command missing, ready missing"},
+		{apps: "web: {command: [./run], dir: DIR/no}", want: "command no_directory"},
 		{apps: "web: {command: [sh], dir: DIR, ready: {http: 'https://localhost', ca_file: text}, health: {http: 'https://localhost', ca_file: typo}}", want: "health unusable"},
 		{apps: "web: {floating_ip: {address: 192.0.2.9/24, interface: nosuch0}}", want: "floating_ip unusable"},
 
@@ -58,6 +61,9 @@ func TestProblemsCoverEveryPart(t *testing.T) {
 		var got []string
 		for _, p := range Of(d).Problems().ForDoctor("web") {
 			got = append(got, p.Key+" "+string(p.Fault))
+		}
+		if err := Of(d).Problems().Err(); len(lacks.Split(err)) != len(got) {
+			t.Errorf("%+v: the status would say %q, and doctor %q", tt, err, got)
 		}
 		if strings.Join(got, ", ") != tt.want {
 			t.Errorf("%+v: got %q", tt, got)

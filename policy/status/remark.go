@@ -37,6 +37,7 @@ const (
 
 	RemarkDiskFull  RemarkKind = "disk_full"  // a disk of the app has no room
 	RemarkOtherDisk RemarkKind = "other_disk" // the node sees another file system on the app's device than the owner
+	RemarkPortTaken RemarkKind = "port_taken" // another program has a port on which the app listens on its owner
 
 	RemarkStray     RemarkKind = "stray"     // containers or other work of the app may run without regent, and the node does not stop that
 	RemarkContainer RemarkKind = "container" // a container of the app is unhealthy or paused, or Docker does not tell

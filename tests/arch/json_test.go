@@ -125,6 +125,7 @@ var messages = map[string]string{
 var encodings = map[string]string{
 	"encoding/json RawMessage":                            "any",
 	"github.com/nats-io/nats.go/jetstream ConsumerConfig": "any",
+	"net/netip AddrPort":                                  "address and port as text",
 	"syscall Signal":                                      "int",
 	"time Duration":                                       "nanoseconds",
 	"time Time":                                           "time",

@@ -50,7 +50,7 @@ func (c *cluster) foundByRehearsal(t *testing.T, breaks, repair, words string) {
 	c.c.awaits(t, checkSays, "all is well")
 }
 
-// breakStandby breaks b in eight ordinary ways. CI runs one that the status names, and one that a rehearsal finds.
+// breakStandby breaks b in ordinary ways. CI runs one that the status names, and one that a rehearsal finds.
 func (c *cluster) breakStandby(t *testing.T) {
 	const site = "/etc/nginx/conf.d/broken.conf"
 	const restoreNginx = "mv /usr/sbin/nginx.was /usr/sbin/nginx"
@@ -68,6 +68,12 @@ func (c *cluster) breakStandby(t *testing.T) {
 		{"a port that is taken", false, func(t *testing.T, c *cluster) {
 			c.foundByRehearsal(t, "systemd-run --unit=squatter -p Type=forking busybox httpd -p 80 -h /var/www/html", "systemctl stop squatter", "bind()")
 		}},
+		{"a port that is taken, without a rehearsal", false, func(t *testing.T, c *cluster) {
+			c.b.asRoot(t, "systemd-run --unit=stray -p Type=forking busybox httpd -p 80 -h /var/www/html")
+			c.c.awaits(t, checkSays, "regent@b: another program has the port 80/tcp")
+			c.b.asRoot(t, "systemctl stop stray")
+			c.c.awaits(t, checkSays, "all is well")
+		}},
 		{"another version", false, func(t *testing.T, c *cluster) {
 			const differs = "the program on regent@b differs from that on regent@a"
 			c.b.asRoot(t, "mv /usr/sbin/nginx /usr/sbin/nginx.was; cp /usr/sbin/nginx.was /usr/sbin/nginx; echo >>/usr/sbin/nginx")
@@ -84,7 +90,7 @@ func (c *cluster) breakStandby(t *testing.T) {
 		{"a unit without its user or secrets", false, func(t *testing.T, c *cluster) {
 			c.knownAtRest(t, "web", dropIn("User=absent"), noDropIn, "lacks its user absent")
 			c.knownAtRest(t, "web", dropIn("EnvironmentFile=/etc/web.env"), "touch /etc/web.env", "lacks its EnvironmentFile")
-			c.b.asRoot(t, noDropIn)
+			c.knownAtRest(t, "web", "systemctl mask web.socket; "+dropIn(`[Unit]\nRequires=web.socket`), noDropIn, "needs web.socket, which is masked")
 		}},
 		{"a firewall", true, func(t *testing.T, c *cluster) {
 			c.b.asRoot(t, dropHTTP)

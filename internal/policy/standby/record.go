@@ -14,6 +14,7 @@ type Record struct {
 	App     policy.App             `json:"app"`
 	Results map[node.Name]Result   `json:"results,omitempty"` // only for the first app of a group
 	Reached map[string][]node.Name `json:"reached,omitempty"` // ADDRESS:PORT → some nodes that have connected to it, under any owner
+	Bound   Bound                  `json:"bound,omitzero"`
 	Extra   policy.Extra           `json:"-"`
 }
 
@@ -76,5 +77,5 @@ func (r Record) WithReached(n node.Name, found []Port) Record {
 
 // Equal reports whether two records say the same.
 func (r Record) Equal(other Record) bool {
-	return maps.Equal(r.Results, other.Results) && maps.EqualFunc(r.Reached, other.Reached, slices.Equal)
+	return maps.Equal(r.Results, other.Results) && maps.EqualFunc(r.Reached, other.Reached, slices.Equal) && r.Bound.equal(other.Bound)
 }

@@ -65,6 +65,7 @@ const (
 	Unstarted    Kind = "unstarted"
 	DiskFull     Kind = "disk_full"
 	OtherDisk    Kind = "other_disk"
+	PortTaken    Kind = "port_taken"
 	Stray        Kind = "stray"
 	Container    Kind = "container"
 	Storage      Kind = "storage"
@@ -142,6 +143,7 @@ var Table = []Row{
 	{Kind: Unstarted, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "a node has stopped the unit that ran before, and nobody has started its app"},
 	{Kind: DiskFull, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "a disk of an app has no room"},
 	{Kind: OtherDisk, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "a node sees another file system on an app's device than the owner"},
+	{Kind: PortTaken, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "another program has a port of an app on a standby"},
 	{Kind: Stray, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "containers or other work of an app may run without regent"},
 	{Kind: Container, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "a container is unhealthy or paused, or Docker does not tell"},
 	{Kind: Storage, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "a Compose project does not say where its data lives, or names what it does not have"},

@@ -135,6 +135,7 @@ var examples = map[trouble.Kind]func(cluster){
 	trouble.Unstarted:    remark(status.RemarkUnstarted),
 	trouble.DiskFull:     remark(status.RemarkDiskFull),
 	trouble.OtherDisk:    remark(status.RemarkOtherDisk),
+	trouble.PortTaken:    remark(status.RemarkPortTaken),
 	trouble.Stray:        remark(status.RemarkStray),
 	trouble.Container:    remark(status.RemarkContainer),
 	trouble.Storage:      remark(status.RemarkStorage),

@@ -284,6 +284,8 @@ func (t *target) findNodes() (local []node.Name, urls []string, err error) {
 	case len(all) > 0:
 	case nodefile.ServiceRuns() && os.Getuid() != 0:
 		hint = "systemd runs a node as root. Run the command with sudo, or use a login: --creds DIR"
+	case nodefile.ServiceRuns() && errors.Is(err, nodefile.ErrUnsafe): // root must not follow a file that another user can write
+		hint = "if systemd runs the node as another user, begin the command with: sudo -u $(stat -c %U /run/regent)"
 	case nodefile.ServiceRuns():
 		hint = "systemd runs a node, but the node is not connected yet. Run: systemctl status regent"
 	default:

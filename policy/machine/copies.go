@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -39,12 +40,44 @@ func (a *app) isKept() bool { return a.HasData && a.data.Copy.Every > 0 }
 
 // catchesUp reports whether a planned move would complete the copy on node n.
 func (k keeping) catchesUp(h holding, n node.Name) bool {
-	m, theirs := k.m, k.m.dataOn(h.app, n).Copy
-	if !copying.Works(theirs) || !copying.Works(m.dataOn(h.app, h.holder).Copy) || m.liveOwner(k.head) != h.holder {
+	m, owner := k.m, k.m.liveOwner(k.head)
+	theirs := m.dataOn(h.app, n).Copy
+	if owner == n || !copying.Works(theirs) || !copying.Works(m.dataOn(h.app, owner).Copy) {
 		return false
 	}
-	hasStarted := m.isRunning(k.head) || m.reportOf(k.head, h.holder).Began != 0 || k.roundOf(h.holder).ID != 0 // only an end leaves a final stamp
-	return hasStarted && (!theirs.Rests || k.isCommandedTo(n))
+	return k.leavesFinalStamp(h, owner) && (!theirs.Rests || k.isCommandedTo(n))
+}
+
+// leavesFinalStamp reports whether the app has started on the owner, so that its end there allows a complete copy.
+// A move must not begin before the last member has started, because it would keep that member down.
+func (k keeping) leavesFinalStamp(h holding, owner node.Name) bool {
+	m := k.m
+	if m.serviceOf(h.app) == nil && m.isRunning(k.head) { // the standby may not have noticed the new holder yet
+		return true
+	}
+	isDown := func(b *app) bool { return m.reportOf(b, owner).Began == 0 }
+	return owner == h.holder && (k.roundOf(owner).ID != 0 || !slices.ContainsFunc(m.groupOrSelf(h.app), isDown))
+}
+
+// whyBehind returns a sentence about the copy on node n, or "" if regent does not keep what that node lacks.
+func (k keeping) whyBehind(n node.Name) string {
+	lacked := k.m.lostByMove(k.head, n)
+	if len(lacked) == 0 {
+		return ""
+	}
+	a, holder := lacked[0].app, lacked[0].holder
+	theirs, holders := k.m.dataOn(a, n).Copy, k.m.dataOn(a, holder).Copy
+	switch {
+	case theirs.Every == 0 || holders.Every == 0:
+		return ""
+	case holders.Failure != "":
+		return fmt.Sprintf("%s can't send a copy of %s: %s", holder, a.App, holders.Error)
+	case theirs.Failure != "":
+		return fmt.Sprintf("The copy of %s to %s has failed: %s", a.App, n, theirs.Error)
+	case theirs.Rests:
+		return fmt.Sprintf("The last copy of a move has failed lately. To try again, run: regent takeover %s --to %s", k.head.App, n)
+	}
+	return fmt.Sprintf("regent could not complete the copy on %s. Try again when %s runs", n, a.App)
 }
 
 func (k keeping) isCommandedTo(n node.Name) bool {

@@ -189,15 +189,20 @@ func (m *Machine) drainResult(n node.Name, c *call) (done bool, refusal *Refusal
 			refusal = cmp.Or(refusal, refuse(RefuseNowhere, "%s has left %s, but no node can run it now. See: regent why %[1]s", a.App, n))
 		}
 	}
-	return true, cmp.Or(refusal, refuseToLeaveData(n, staying))
+	return true, cmp.Or(refusal, m.refuseToLeaveData(n, staying))
 }
 
-func refuseToLeaveData(n node.Name, staying []*app) *Refusal {
+func (m *Machine) refuseToLeaveData(n node.Name, staying []*app) *Refusal {
 	if len(staying) == 0 {
 		return nil
 	}
+	k := m.keepingOf(staying[0])
+	advice := cmp.Or(k.whyBehind(m.bestIncomplete(k.head)), phrase.MoveWithoutLoss)
+	if m.reportOf(k.head, n).phase == "" {
+		advice = fmt.Sprintf("To keep the latest writes, bring %s back", n)
+	}
 	return refuse(RefuseLosesData, "%s is drained, but keeps %s: the other nodes have only incomplete copies, so a move would lose data. "+
-		"%s. To accept the loss, run: regent drain %[1]s --lose-data", n, status.JoinFirst(names(staying), 10, ", "), phrase.MoveWithoutLoss)
+		"%s. To accept the loss, run: regent drain %[1]s --lose-data", n, status.JoinFirst(names(staying), 10, ", "), advice)
 }
 
 // anyUntried reports whether some node can run the app, and the app has not failed there.

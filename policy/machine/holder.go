@@ -164,7 +164,7 @@ func (a *app) acceptsLoss() bool {
 
 // wasCopiedAtRest stands in for the final stamp that version 0.4.0 lacks: this node has got the last stamp after the app's release.
 func (a *app) wasCopiedAtRest() bool {
-	return a.releasedAt != 0 && a.data.Copied > a.releasedAt && a.data.Lag == 0
+	return a.releasedAt > 0 && a.data.Copied > a.releasedAt && a.data.Lag == 0
 }
 
 // leavesNoFinalStamp reports whether the holder runs version 0.4.0.
@@ -176,6 +176,9 @@ func (m *Machine) leavesNoFinalStamp(h holding) bool {
 func (m *Machine) waitEnds(h holding, n node.Name) Instant {
 	head := m.placer(h.app)
 	p := stamp.Patience{Timeout: stamp.Forever, Commanded: head.isStopped() || head.startedAgain()}
+	if m.pauseOf(head) != nil && m.isDrained(h.holder) { // only the drain lets the app leave
+		p.Commanded = true
+	}
 	p.Database = m.dataOn(h.app, n).Copy.Waits
 	if head.Spec.Timeout != policy.Infinite {
 		p.Timeout = head.timeout()
@@ -298,6 +301,9 @@ func (m *Machine) refuseLoss(a *app, n node.Name) *Refusal {
 		return nil
 	}
 	loss := phrase.WouldLose(lacked[0].app.App, n, lacked[0].holder)
+	if why := m.keepingOf(a).whyBehind(n); why != "" && a.home() != "" {
+		return refuse(RefuseLosesData, "%s. %s. To accept the loss, run: regent takeover %s --to %s --lose-data", loss, why, a.App, n)
+	}
 	if holder := lacked[0].holder; m.liveOwner(a) == "" {
 		if m.isDrained(holder) {
 			loss += ". Copy the data again, or run: regent undrain " + string(holder)

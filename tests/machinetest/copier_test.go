@@ -1,0 +1,206 @@
+package machinetest
+
+import (
+	"errors"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/regent/regent/internal/policy/copying"
+	"github.com/regent/regent/internal/policy/stamp"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
+)
+
+// keptCluster gives myapp the key "copy_every". It stamps and copies with the real rules.
+type keptCluster struct {
+	*cluster
+	record   stamp.Record
+	copiers  map[node.Name]*copier
+	database bool
+	starts   int
+	losses   int // starts on an incomplete copy
+}
+
+// copier has the directory of one node.
+type copier struct {
+	*testNode
+	kept     *keptCluster
+	stamp    stamp.Stamp
+	schedule copying.Schedule
+	told     stamp.Report
+
+	early, last transfer
+	attempt     *attempt // nil: none is under way
+}
+
+// transfer says how copies go.
+type transfer struct {
+	takes time.Duration
+	fails bool
+	hangs bool // no byte moves
+}
+
+type attempt struct {
+	transfer
+	from    *copier
+	began   machine.Instant
+	offered []stamp.Entry
+}
+
+const lookEvery = 200 * time.Millisecond
+
+// keptOnN1 runs myapp on the first of three voters. The others have their first copies.
+func keptOnN1(t *testing.T, changes ...func(*keptCluster)) *keptCluster {
+	k := &keptCluster{cluster: clusterWith(t, startedAtBoot(distributedApp(myappSpec))), copiers: map[node.Name]*copier{}}
+	k.voters, k.apps[0].HasData, k.see = 3, true, k.stampAt
+	for _, n := range k.nodes {
+		k.copiers[n.name] = &copier{testNode: n, kept: k}
+	}
+	for _, change := range changes {
+		change(k)
+	}
+	for _, n := range k.nodes {
+		k.copiers[n.name].bootAndLook()
+	}
+	k.run(10 * time.Second)
+	k.wantOn("n1")
+	k.starts = 0
+	return k
+}
+
+func (k *keptCluster) on(name string) *copier { return k.copiers[k.node(name).name] }
+
+func (k *keptCluster) copiesGo(early, last transfer) {
+	for _, c := range k.copiers {
+		c.early, c.last = early, last
+	}
+}
+
+func (k *keptCluster) date() policy.Time { return policy.Time(time.Duration(k.now).Milliseconds()) }
+
+func (k *keptCluster) stampAt(s Seen) {
+	c := k.copiers[s.Node]
+	switch {
+	case s.App != "myapp":
+		return
+	case s.What == SeenStart:
+		c.stampStart()
+	case s.What == SeenGone, s.What == SeenFailed:
+		c.stamp = c.stamp.Later(k.date())
+		c.stamp.Final = c.stamp.Start
+	default:
+		return
+	}
+	k.record.Dirs = map[string]stamp.Entry{"/data": {Stamp: c.stamp}}
+}
+
+func (c *copier) stampStart() {
+	k, order := c.kept, c.runs[c.runOf("myapp")].start
+	start := stamp.Start{Node: c.name, Epoch: order.Epoch, Now: k.date(), NewID: k.newID, GivenUp: order.GivenUp}
+	entries, err := stamp.Begin(k.record, start, c.found())
+	if err != nil {
+		k.t.Fatalf("%s: %v\n%s", c.name, err, &k.trace)
+	}
+	k.starts++
+	k.losses += len(stamp.Losses(k.record, start, c.found()))
+	k.record.Bases = stamp.BasesAfter(k.record, c.found(), entries)
+	c.stamp, c.attempt = entries[0].Stamp, nil
+}
+
+func (c *copier) found() []stamp.Found {
+	return []stamp.Found{{Name: "/data", MaxLag: time.Hour, Kept: true, Stamp: c.stamp}}
+}
+
+func (c *copier) bootAndLook() {
+	c.schedule, c.attempt, c.told = copying.Schedule{}, nil, stamp.Report{}
+	c.boot()
+	c.look()
+}
+
+func (c *copier) look() {
+	k, now := c.kept, time.Duration(c.kept.now)
+	source := c.source()
+	if c.attempt != nil && c.schedule.IsOutdated(source) {
+		c.attempt = nil
+	}
+	if c.attempt == nil && now >= c.schedule.DueAt(source) {
+		c.begin(source)
+	} else if a := c.attempt; a != nil && k.now.Sub(a.began) >= a.takes {
+		c.end(c.commit(a))
+	}
+	r := stamp.Judge(k.record, c.name, c.found())
+	r.Copy = c.schedule.Fill(now, copying.Report{Every: policy.Duration(source.Every), Waits: k.database})
+	if a := c.attempt; a != nil && !a.hangs {
+		r.Copy.Bytes = int64(k.now.Sub(a.began) / (2 * time.Second))
+		r.Copy.Running = r.Copy.Bytes > 0
+	}
+	c.after(lookEvery, c.look)
+	if r != c.told {
+		c.told = r
+		c.step(machine.DataChecked{App: "myapp", Report: r})
+	}
+}
+
+func (c *copier) source() copying.Source {
+	last, st := c.kept.record.Dirs["/data"], c.m.StatusFunc()()
+	app := st.Apps[slices.IndexFunc(st.Apps, func(a status.App) bool { return a.Name == "myapp" })]
+	source := copying.Source{Since: last.Since, Final: last.Final, Every: time.Minute, Round: app.CopyRound}
+	isHolder := func(n status.Node) bool { return n.Name == last.Node && n.State == status.NodeUp }
+	if last.Node != c.name && slices.ContainsFunc(st.Nodes, isHolder) {
+		source.Holder = last.Node
+	}
+	return source
+}
+
+func (c *copier) offer() ([]stamp.Entry, error) {
+	if c.m == nil {
+		return nil, errors.New("the holder is down")
+	}
+	moment := stamp.Moment{Node: c.name, Now: c.kept.date(), Unstamped: time.Hour, InUse: len(c.runIDs()) > 0}
+	return stamp.Offer(c.kept.record, moment, c.found())
+}
+
+func (c *copier) begin(source copying.Source) {
+	c.schedule.Begin(time.Duration(c.kept.now), source)
+	from := c.kept.copiers[source.Holder]
+	if from == nil {
+		c.end(nil)
+		return
+	}
+	offered, err := from.offer()
+	if err != nil {
+		c.end(err)
+		return
+	}
+	c.attempt = &attempt{c.early, from, c.kept.now, offered}
+	if source.Round.Last || offered[0].Final != 0 {
+		c.attempt.transfer = c.last
+	}
+}
+
+func (c *copier) commit(a *attempt) error {
+	if a.fails {
+		return errors.New("rsync has failed")
+	}
+	end, err := a.from.offer()
+	if err != nil {
+		return err
+	}
+	confirmed, err := stamp.Confirm(a.offered, end)
+	if err == nil {
+		c.stamp = confirmed[0].Stamp
+	}
+	return err
+}
+
+func (c *copier) end(err error) {
+	c.attempt = nil
+	if err == nil {
+		c.schedule.Succeeded(time.Duration(c.kept.now))
+	} else {
+		c.schedule.Failed(time.Duration(c.kept.now), copying.Failed, err.Error())
+	}
+}

@@ -76,6 +76,9 @@ var messages = map[string]string{
 	"record singleton, missing":        "policy/candidate Missing",
 	"record voters":                    "policy/voters Roster",
 
+	"copy of an app, request":       "manager/internal/copies request",
+	"copy of an app, offer":         "manager/internal/copies offer",
+	"copy of an app, choice":        "manager/internal/copies choice",
 	"copy of a directory, question": "manager/internal/dircopy question",
 	"copy of a directory, summary":  "manager/internal/dircopy summary",
 	"copy of a directory, journal":  "manager/internal/dircopy journal",

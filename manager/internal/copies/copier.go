@@ -226,9 +226,9 @@ func (c *Copier) inTurn(ctx context.Context, work func() error) error {
 	return err
 }
 
-// Hold makes the directories ready for a start, and keeps all copies out of them until release is called.
+// Hold makes the directories ready for the start of an app in the group, and keeps all copies out of them until release is called.
 // The caller must call release also after an error.
-func (c *Copier) Hold(ctx context.Context) (release func(), _ error) {
+func (c *Copier) Hold(ctx context.Context, user policy.App) (release func(), _ error) {
 	c.mu.Lock()
 	c.holds++
 	if c.attempt != nil {
@@ -236,6 +236,9 @@ func (c *Copier) Hold(ctx context.Context) (release func(), _ error) {
 	}
 	c.mu.Unlock()
 	release = sync.OnceFunc(func() {
+		if user != c.app {
+			c.node.Stamps.Touch(c.node.life, c.app, c.present().Dirs)
+		}
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.holds--

@@ -69,6 +69,25 @@ func (st *Stamper) AwaitRecord(ctx context.Context, app policy.App) error {
 	}
 }
 
+// Touch gives this node's final stamps the present time. Files that are newer than a stamp count as written by somebody else,
+// and are set aside after a move. But other members of the group may write until they have ended too.
+func (st *Stamper) Touch(ctx context.Context, app policy.App, dirs []Dir) {
+	now := time.Now()
+	touched := async.Go(func() {
+		for _, d := range dirs {
+			o := d.open(ctx, app)
+			if o.Stamp.Node == st.Self && o.Stamp.Final != 0 {
+				_ = o.root.Chtimes(o.file, now, now) // at worst, too much is set aside
+			}
+			o.close()
+		}
+	})
+	async.ReceiveWithin(ctx, touched, touchMax)
+}
+
+// touchMax keeps a disk that hangs from delaying the end of an instance.
+const touchMax = 100 * time.Millisecond
+
 // FileName returns the name of an app's stamp.
 func FileName(app policy.App) string { return filePrefix + string(app) }
 

@@ -27,11 +27,11 @@ func (copyBar) Refusal() error { return nil }
 
 func (copyBar) Problems() Problems { return nil }
 
-func (b copyBar) Take(h Host, i *run.Instance, _ run.Start) (func() error, error) {
+func (b copyBar) Take(h Host, i *run.Instance, s run.Start) (func() error, error) {
 	if h.Copies == nil {
 		return nil, nil
 	}
-	release, err := h.Copies.Of(policy.App(b)).Hold(i.Ending())
+	release, err := h.Copies.Of(policy.App(b)).Hold(i.Ending(), s.App)
 	return func() error {
 		release()
 		return nil

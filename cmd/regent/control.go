@@ -39,8 +39,10 @@ func newTakeover() *cobra.Command {
 		Short: "Move a running app to another node",
 		Long: `Moves a running app to one of its standbys, like application:takeover in Erlang. Without --to,
 the app moves to the best of the other nodes that can run it. A node that is known to be unfit, or
-that has failed its rehearsal, refuses before the app stops. So does a node with an incomplete copy
-of the app's data, unless you add --lose-data.
+that has failed its rehearsal, refuses before the app stops.
+
+An app with the key copy_every takes its latest data along. Without that key, or if the copy fails,
+a node with an incomplete copy of the data refuses, unless you add --lose-data.
 
 The app stays there until you move it again or the node goes down. The app also moves back if
 it is started again on the best node of its list, for example when that node restarts.`,
@@ -74,7 +76,8 @@ func (c *client) moveToNextBest(ctx context.Context, doc *status.Document, a *st
 func lagText(before *status.App, n node.Name) string {
 	if before != nil {
 		for _, c := range before.Candidates {
-			if c.Node == n && c.Lag() > 0 {
+			catchesUp := before.DataOn != "" && !c.Incomplete // the move has copied the rest
+			if c.Node == n && c.Lag() > 0 && !catchesUp {
 				return ", whose data was " + phrase.Behind(c.Lag())
 			}
 		}
@@ -102,7 +105,7 @@ func newPermit() *cobra.Command {
 		Long: `Permits or forbids a node to run an app, like application:permit in Erlang.
 
 false: if the node runs the app, the app moves to a standby. Without a standby, the app stops.
-       If the standbys have only incomplete copies of its data, the command refuses.
+       If the move would lose data, the command refuses.
 true:  the app moves back, unless it runs on a node of the same or a higher priority.
 
 The setting lasts until the node restarts. To keep it, add --persist.`,

@@ -37,7 +37,8 @@ The node stays drained, even if it restarts, until you run "regent undrain" or -
 
 If no other node can run one of the apps, the command changes nothing, unless you add --force.
 
-An app stays if the other nodes have only incomplete copies of its data, unless you add --lose-data.
+An app with the key copy_every takes its latest data along. Without that key, or if the copy fails,
+an app stays if the other nodes have only incomplete copies of its data, unless you add --lose-data.
 The command moves the other apps, names the one that stays, and exits with 1.`,
 		Example: `  regent drain regent@a --dry-run
   regent drain regent@a --for 2h --reason "new disk"`,
@@ -83,16 +84,21 @@ func printDrainPlan(cmd *cobra.Command, doc *status.Document, r service.Request)
 	err := printf(cmd, "%s\n%sthis was a dry run: nothing has changed\n", strings.Join(steps, "\n"), quorumWarning(doc, r.Node))
 	if err == nil && cause != "" {
 		err = failure("drain", "the drain would be refused").withHint(fmt.Sprintf("to see why, run: regent why %s. To stop such apps, add --force", cause))
-	} else if err == nil && !r.Force && !r.LoseData && keepsData(doc, r.Node) {
-		err = failure("drain", "some apps would stay").withHint(phrase.MoveWithoutLoss + ". To accept the loss, add --lose-data")
+	} else if staying := staysWithData(doc, r.Node); err == nil && !r.Force && !r.LoseData && staying != nil {
+		err = failure("drain", "some apps would stay").withHint(phrase.MoveWithoutLoss(doc.Copier(staying)) + ". To accept the loss, add --lose-data")
 	}
 	return err
 }
 
-// keepsData reports whether an app of node n has only standbys with incomplete copies.
-func keepsData(doc *status.Document, n node.Name) bool {
+// staysWithData returns an app of node n that has only standbys with incomplete copies, or nil.
+func staysWithData(doc *status.Document, n node.Name) *status.App {
 	successors := doc.Successors(n)
-	return slices.ContainsFunc(doc.Apps, func(a status.App) bool { return a.Node == n && a.DataOn != "" && successors[a.Name] == "" })
+	for i, a := range doc.Apps {
+		if a.Node == n && a.DataOn != "" && successors[a.Name] == "" {
+			return &doc.Apps[i]
+		}
+	}
+	return nil
 }
 
 // movesText says where the apps of node n have gone. The status after the drain may be nil.

@@ -42,7 +42,8 @@ command shows its plan and asks.
 
 A standby passes if the app becomes ready and healthy there, and stays so for five seconds. Another
 node must also connect to its floating address, on the ports of its checks, if that has ever worked.
-A standby that is known to be unfit, or that has only a copy of the app's data, is skipped.
+A standby that is known to be unfit is skipped. So is one that has only a copy of the app's data,
+unless the app has the key copy_every.
 
 The app ends where it began, also after a failure or Ctrl-C. A standby that has failed fails
 "regent status --check" until it passes, or until "regent reset".
@@ -135,7 +136,7 @@ func (f *rehearseFlags) tryEach(ctx context.Context, c *client, a *status.App, r
 			continue
 		}
 		fmt.Fprintf(f.command.ErrOrStderr(), "rehearsing %s on %s\n", f.app, row.Node)
-		quiet := waitsForUser(ctx) // the wait is expected, and Ctrl-C leaves nothing half done
+		quiet := waitsFor(ctx, step{expected: true}) // Ctrl-C leaves nothing half done
 		if mayMove {
 			home = f.awaitRest(ctx, c, home)
 		}
@@ -160,7 +161,7 @@ func (f *rehearseFlags) tryEach(ctx context.Context, c *client, a *status.App, r
 // awaitRest returns the app's owner once a better node has had the time to take the app, and the app may be rehearsed again.
 func (f *rehearseFlags) awaitRest(ctx context.Context, c *client, owner node.Name) node.Name {
 	const restFor = 3 * time.Second
-	ctx, cancel := context.WithTimeout(ctx, moveMax)
+	ctx, cancel := c.withMoveTimeout(ctx)
 	defer cancel()
 	for since := time.Now(); time.Since(since) < restFor && bus.Sleep(ctx, retryPause); {
 		doc := c.statusOf(ctx, owner)
@@ -175,7 +176,7 @@ func (f *rehearseFlags) awaitRest(ctx context.Context, c *client, owner node.Nam
 
 // awaitReturn follows the owner, which takes the app back by itself. It returns why the app is not back, or "".
 func (f *rehearseFlags) awaitReturn(ctx context.Context, c *client, home node.Name) (astray string) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), moveMax)
+	ctx, cancel := c.withMoveTimeout(context.WithoutCancel(ctx))
 	defer cancel()
 	fmt.Fprintf(f.command.ErrOrStderr(), "waiting until %s is back on %s\n", f.app, home)
 	for silent := 0; silent < 3 && bus.Sleep(ctx, retryPause); {

@@ -39,6 +39,8 @@ type step struct {
 	node node.Name
 	app  policy.App
 	user bool // the command waits for input, or for the reader of its output
+
+	expected bool // only a long copy is worth a notice
 }
 
 // waiter watches one run of a command.
@@ -142,7 +144,7 @@ func (w *waiter) watch(ctx context.Context, out io.Writer, endless bool) {
 		reason := w.reason(ctx, c, steps)
 		same := timesInText.ReplaceAllString(reason, "")
 		now, left := w.current()
-		if over := len(steps) > 0 && len(left) == 0; over || ctx.Err() != nil || now != c || same == lastReason {
+		if over := len(steps) > 0 && len(left) == 0; over || reason == "" || ctx.Err() != nil || now != c || same == lastReason {
 			continue
 		}
 		lastReason = same
@@ -180,6 +182,8 @@ func (w *waiter) reason(ctx context.Context, c *client, steps []*step) string {
 	switch {
 	case c == nil:
 		return what
+	case slices.ContainsFunc(steps, func(s *step) bool { return s.expected }):
+		return c.awaitedCopies(ctx)
 	case !c.nc.IsConnected():
 		return "NATS: the connection was lost, and the command connects again. Check that the nodes run"
 	}
@@ -232,6 +236,8 @@ func waitReason(doc *status.Document, what string, app policy.App) string {
 		a := &doc.Apps[i]
 		inTransit := slices.Contains([]status.AppState{status.AppStarting, status.AppStopping, status.AppFailingOver}, a.State)
 		switch {
+		case awaitedCopies(*a) != "" && (app == "" && len(moving) < appsMax || a.Name == app || slices.Contains(a.Together, app)):
+			moving = append(moving, "The move waits for "+awaitedCopies(*a))
 		case a.InRun() && a.StatusText != "" && (a.Name == app || app == "" && len(moving) < appsMax || slices.Contains(a.Together, app) || app != "" && a.Follows == app): // a move waits for the run
 			moving = append(moving, fmt.Sprintf("%s on %s: %s. A move waits at most %v", a.Name, a.Node, status.OneLine(a.StatusText), cmp.Or(time.Duration(a.Job.Schedule.Timeout), time.Hour)))
 		case a.Name != app && (app != "" || !inTransit || len(moving) >= appsMax):

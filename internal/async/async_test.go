@@ -73,3 +73,17 @@ func TestClosedDoesNotWait(t *testing.T) {
 		t.Errorf("Closed is %t before the close, and %t after it", before, Closed(ch))
 	}
 }
+
+func TestAnIdleTimeoutCountsFromTheLastWork(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		for _, work := range []time.Duration{0, time.Hour} {
+			begun := time.Now()
+			ctx, cancel := WithIdleTimeout(t.Context(), time.Minute, func(context.Context) bool { return time.Since(begun) <= work })
+			<-ctx.Done()
+			if time.Since(begun) != work+time.Minute || context.Cause(ctx) != context.DeadlineExceeded {
+				t.Errorf("with %v of work: %v after %v", work, context.Cause(ctx), time.Since(begun))
+			}
+			cancel()
+		}
+	})
+}

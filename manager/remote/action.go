@@ -5,9 +5,11 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/policy/phrase"
 	"github.com/regent/regent/policy/status"
 )
@@ -30,13 +32,13 @@ func (c Client) Confirm(ctx context.Context, a status.Action, seal string) (stat
 	case Seal(p) != seal:
 		return p, ErrChanged
 	case p.LosesData && !a.LoseData:
-		return p, fmt.Errorf("nothing was done, because you have not accepted the loss of data. %s", phrase.ToMoveData(a.App, a.Node))
+		return p, fmt.Errorf("nothing was done, because you have not accepted the loss of data. %s", phrase.ToMoveData(doc.Copier(doc.FindApp(a.App)), a.App, a.Node))
 	default:
 		return p, request(a, "").CheckOrder()
 	}
 }
 
-// actionMax is how long Do waits for the result.
+// actionMax is how long Do waits for the result, not counting the copies of a move.
 const actionMax = 10 * time.Minute
 
 // ErrUnknown means that an action may have been carried out.
@@ -44,7 +46,7 @@ var ErrUnknown = errors.New("the result is unknown, and the cluster may keep wor
 
 // Do carries out a confirmed action, and waits for the result. user names a person who has the cookie.
 func (c Client) Do(ctx context.Context, a status.Action, p status.Preview, user string) error {
-	ctx, cancel := context.WithTimeout(ctx, actionMax)
+	ctx, cancel := async.WithIdleTimeout(ctx, actionMax, c.awaitsCopy)
 	defer cancel()
 	for _, n := range p.Nodes {
 		switch err := c.Service.Do(ctx, n, request(a, user), nil); {
@@ -56,6 +58,11 @@ func (c Client) Do(ctx context.Context, a status.Action, p status.Preview, user 
 		}
 	}
 	return nil
+}
+
+func (c Client) awaitsCopy(ctx context.Context) bool {
+	doc, err := c.Status(ctx, "")
+	return err == nil && slices.ContainsFunc(doc.Apps, func(a status.App) bool { return a.CopyRound.ID != 0 })
 }
 
 // request has only the fields that the verb accepts.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/policy/copying"
+	"github.com/regent/regent/internal/policy/phrase"
 	"github.com/regent/regent/internal/policy/stamp"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -37,6 +38,13 @@ func (m *Machine) keepingOf(a *app) keeping {
 }
 
 func (a *app) isKept() bool { return a.HasData && a.data.Copy.Every > 0 }
+
+func (k keeping) copier() phrase.Copier {
+	if len(k.kept) > 0 {
+		return phrase.ByRegent
+	}
+	return phrase.ByUser
+}
 
 // catchesUp reports whether a planned move would complete the copy on node n.
 func (k keeping) catchesUp(h holding, n node.Name) bool {

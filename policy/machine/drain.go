@@ -197,7 +197,7 @@ func (m *Machine) refuseToLeaveData(n node.Name, staying []*app) *Refusal {
 		return nil
 	}
 	k := m.keepingOf(staying[0])
-	advice := cmp.Or(k.whyBehind(m.bestIncomplete(k.head)), phrase.MoveWithoutLoss)
+	advice := cmp.Or(k.whyBehind(m.bestIncomplete(k.head)), phrase.MoveWithoutLoss(k.copier()))
 	if m.reportOf(k.head, n).phase == "" {
 		advice = fmt.Sprintf("To keep the latest writes, bring %s back", n)
 	}

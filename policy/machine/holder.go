@@ -305,12 +305,14 @@ func (m *Machine) refuseLoss(a *app, n node.Name) *Refusal {
 		return refuse(RefuseLosesData, "%s. %s. To accept the loss, run: regent takeover %s --to %s --lose-data", loss, why, a.App, n)
 	}
 	if holder := lacked[0].holder; m.liveOwner(a) == "" {
-		if m.isDrained(holder) {
+		if m.isDrained(holder) && lacked[0].app.isKept() {
+			loss += ". Wait for the next copy, or run: regent undrain " + string(holder)
+		} else if m.isDrained(holder) {
 			loss += ". Copy the data again, or run: regent undrain " + string(holder)
 		}
 		return refuse(RefuseLosesData, "%s. See: regent why %s. %s", loss, a.App, phrase.ToAcceptLoss(a.App, n))
 	}
-	return refuse(RefuseLosesData, "%s. %s", loss, phrase.ToMoveData(a.App, n))
+	return refuse(RefuseLosesData, "%s. %s", loss, phrase.ToMoveData(m.keepingOf(a).copier(), a.App, n))
 }
 
 // onlyCopiesCouldRun reports whether the app is free, and waits for its holder.

@@ -36,7 +36,11 @@ func (m *Machine) showFollowing(a *app, s, head *status.App) {
 			s.Error = s.Candidates[on].Sentence()
 		}
 		if on >= 0 && s.Candidates[on].Standing == status.StandingIncomplete {
-			s.Error += ". Copy the data from " + string(s.DataOn) + ". " + phrase.ToAcceptLoss(a.App, head.Node)
+			step := ". Copy the data from "
+			if a.isKept() {
+				step = ". It waits for a copy from "
+			}
+			s.Error += step + string(s.DataOn) + ". " + phrase.ToAcceptLoss(a.App, head.Node)
 		}
 	}
 }

@@ -13,7 +13,7 @@ import (
 func (p *planner) refuseLosses() {
 	for _, s := range p.wanted {
 		if a := p.status(s.App); leavesData(a, s) {
-			p.refuse("move the app first, and run the command again. "+phrase.ToMoveData(s.App, s.Nodes()[0]),
+			p.refuse("move the app first, and run the command again. "+phrase.ToMoveData(p.doc.Copier(a), s.App, s.Nodes()[0]),
 				"%s would lose data: %s leaves its list, and the other nodes have only incomplete copies", s.App, a.DataOn)
 		}
 	}
@@ -24,7 +24,11 @@ func (p *planner) refuseLosses() {
 		}
 		for _, n := range p.nodes {
 			if heir := n.Heirs[a.Name]; heir != "" && slices.ContainsFunc(a.Candidates, mayLack) {
-				p.refuse("keep the name. Or stop "+string(a.Name)+", copy its data to all standbys, and run the command again while they are up",
+				step := "copy its data to all standbys"
+				if p.doc.Copier(a) == phrase.ByRegent {
+					step = "wait until all standbys have its last copy"
+				}
+				p.refuse("keep the name. Or stop "+string(a.Name)+", "+step+", and run the command again while they are up",
 					"%s could lose data: as a new app, it would not know which node has the latest data of %s", heir, a.Name)
 			}
 		}

@@ -141,7 +141,9 @@ func (d *Document) previewTakeover(p *Preview, a *App, to node.Name) {
 	default:
 		p.Apps, p.Nodes = a.group(), []node.Name{to}
 		if a.Candidates[i].Incomplete {
-			p.LosesData, p.Warning = true, phrase.WouldLose(a.Name, to, a.DataOn)+". "+phrase.MoveWithoutLoss
+			p.LosesData, p.Warning = true, phrase.WouldLose(a.Name, to, a.DataOn)+". "+phrase.MoveWithoutLoss(d.Copier(a))
+		} else if a.Node != "" && d.Copier(a) == phrase.ByRegent {
+			p.add("the data is copied to %s before the stop, and the rest after it. If that fails, %s stays on %s", to, a.Name, a.Node)
 		}
 		for _, job := range d.followersOf(a) {
 			p.add("the job %s moves too. A run that is under way may finish first", job.Name)
@@ -329,6 +331,8 @@ func (d *Document) StepsOfDrain(o policy.Order) (steps []string, cause policy.Ap
 			p.add("%s would move, but no other node is ready for it now", a.Name)
 		case next != "" && len(successors) > len(a.group()):
 			p.add("%s would move to %s", a.Name, d.head(a).orEquals(next, n))
+		case next != "" && a.isCopied():
+			p.add("%s would move to %s, after a copy of its latest data", a.Name, next)
 		case next != "":
 			p.add("%s would move to %s", a.Name, next)
 		case force:

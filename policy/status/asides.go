@@ -30,9 +30,9 @@ func (d *Document) singletonLease() []string {
 // Asides returns what is worth knowing about the app, and is not among its troubles.
 func (a *App) Asides() []string {
 	if a.State == AppRunning {
-		return a.ownWords()
+		return append(a.ownWords(), a.copyLines()...)
 	}
-	return append(a.checkLines(), a.ownWords()...) // a check may fail during a start or a stop
+	return slices.Concat(a.checkLines(), a.ownWords(), a.copyLines()) // a check may fail during a start or a stop
 }
 
 func (a *App) checkLines() (lines []string) {

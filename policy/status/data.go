@@ -19,10 +19,10 @@ func (c Candidate) Lag() time.Duration {
 	return time.Duration(*c.LagMS) * time.Millisecond
 }
 
-// LagWords continues the words "its data is". It is empty if the lag is unknown, or if the standing says more.
+// LagWords continues the words "its data is". It is empty if the lag is unknown, or if the standing or the age of a copy says more.
 func (c Candidate) LagWords() string {
 	switch {
-	case c.LagMS == nil || c.Standing == StandingNoData:
+	case c.LagMS == nil || c.Standing == StandingNoData || c.hasCopyKey():
 		return ""
 	case c.Lag() == 0 && c.Incomplete:
 		return "a copy, as new as the last stamp"
@@ -38,7 +38,7 @@ func (a *App) bestIncomplete() node.Name {
 }
 
 // dataLines names the way to a copy for an app that fails on its holder, unless the cause does.
-func (a *App) dataLines() []string {
+func (a *App) dataLines(by phrase.Copier) []string {
 	to := a.bestIncomplete()
 	if to == "" || !a.ShouldRun() || a.Cause == CauseAwaitsData || a.Cause == CauseStaysWithData {
 		return nil
@@ -49,7 +49,7 @@ func (a *App) dataLines() []string {
 	case a.State == AppBackoff, a.State == AppFailed, a.Cause == CauseEnded, a.Cause == CauseCleanup:
 		return []string{loss + ". " + phrase.ToAcceptLoss(a.Name, to)}
 	case a.Node != "" && a.Check+a.Ineligible != "":
-		return []string{loss + ". " + phrase.ToMoveData(a.Name, to)}
+		return []string{loss + ". " + phrase.ToMoveData(by, a.Name, to)}
 	}
 	return nil
 }

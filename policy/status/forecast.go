@@ -138,10 +138,13 @@ func (d *Document) failOverApp(a *App, all []Forecast, load map[node.Name]int, w
 	homeless := func(format string, args ...any) Forecast {
 		return Forecast{App: a.Name, Fate: FateHomeless, Now: a.Node, Reason: fmt.Sprintf(format, args...)}
 	}
+	without = slices.Concat(without, d.withOlderCopies(a, without))
 	next := cmp.Or(a.lastStop(load, without), a.choose(load, without, func(c Candidate) bool { return c.Standing == StandingOutdated }))
 	switch {
 	case next == "":
 		return homeless("no other node can run it%s", a.obstacles(without))
+	case d.heldDatabase(a, next) != "":
+		return homeless("it has a database, so it waits for its machine. To start it on a copy, you would have to run: regent accept %s --on %s", a.Name, next)
 	case a.Paused:
 		return homeless("a pause holds its failover. To end the pause, run: %s", ResumeCommand(d.pauseOf(a)))
 	case a.TimeoutMS == nil && (a.Node == "" || slices.Contains(slices.Concat(a.Nodes...), a.Node)):
@@ -150,7 +153,8 @@ func (d *Document) failOverApp(a *App, all []Forecast, load map[node.Name]int, w
 	lease := policy.Lease{TTL: max(d.lease(a.Node), d.lease(next), time.Duration(a.timeoutMS())*time.Millisecond)}
 	f := Forecast{App: a.Name, Fate: FateMoves, Now: a.Node, Then: next, MinMS: a.timeoutMS(), MaxMS: lease.FailoverMax().Milliseconds()}
 	c := a.Candidates[slices.IndexFunc(a.Candidates, func(c Candidate) bool { return c.Node == next })]
-	if f.LagMS = c.Lag().Milliseconds(); !c.isReady() {
+	f.LagMS = max(c.Lag().Milliseconds(), d.copyAgeMS(a, next))
+	if !c.isReady() {
 		f.Reason = OneLine(c.words())
 	} else if c.Rehearsal.Failed() {
 		f.Reason = "it has failed its rehearsal: " + OneLine(c.Rehearsal.Failure)

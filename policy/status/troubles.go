@@ -52,6 +52,7 @@ func (d *Document) appTroubles(a *App) trouble.List {
 	f.ended(a)
 	f.differences(a)
 	f.rehearsals(a)
+	f.copies(a)
 	f.unableStandbys(a)
 	f.noFailover(a)
 	return f.found

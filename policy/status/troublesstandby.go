@@ -16,7 +16,7 @@ func (f *finder) unableStandbys(a *App) {
 		kind = trouble.CandidateUnable
 	}
 	for _, s := range a.UnableStandbys() {
-		if s.RepeatsRehearsal() {
+		if s.RepeatsRehearsal() || f.copiesExplain(a, s.Candidate) {
 			continue
 		}
 		switch s.Standing {
@@ -26,7 +26,7 @@ func (f *finder) unableStandbys(a *App) {
 			f.add(trouble.Trouble{
 				Kind: kind, App: a.Name, Node: s.Node,
 				Text:    fmt.Sprintf("%s: %s", a.Name, s.Text),
-				Steps:   a.adviceFor(s.Candidate),
+				Steps:   f.adviceFor(a, s.Candidate),
 				Implied: s.Standing == StandingDisk && f.FindNode(s.Node).BadDisk,
 			})
 		}

@@ -86,7 +86,7 @@ func (d *Document) Explain(a *App) Why {
 	if notLastExit {
 		w.Condition = append(w.Condition, OneLine(a.Error))
 	}
-	w.Condition = append(w.Condition, a.dataLines()...)
+	w.Condition = append(w.Condition, a.dataLines(d.Copier(a))...)
 	w.Condition = append(w.Condition, a.serviceLines()...)
 	w.Condition = append(w.Condition, d.jobLines(a)...)
 	w.Condition = append(w.Condition, d.RemarkLines(func(_ Node, r Remark) bool { return r.App == a.Name && r.isHistory() })...)
@@ -107,18 +107,21 @@ func (d *Document) explainNode(a *App, c Candidate) WhyNode {
 	if a.State == AppBackoff && c.Standing == StandingRuns {
 		text = "starts it again after a delay"
 	}
-	if c.LagWords() != "" {
+	if c.LagWords() != "" && d.Copier(a) == phrase.ByUser {
 		text += "; its data is " + c.LagWords()
 	}
-	if advice := a.adviceFor(c); advice != "" && a.State != AppStopped && a.Cause != CauseStore {
+	if advice := d.adviceFor(a, c); advice != "" && a.State != AppStopped && a.Cause != CauseStore {
 		text += ". " + advice
 	}
 	return WhyNode{c, text, d.pastText(a, c)}
 }
 
 // adviceFor says what an operator can do about the standing of a node, or returns "".
-func (a *App) adviceFor(c Candidate) string {
+func (d *Document) adviceFor(a *App, c Candidate) string {
 	advice := c.advice()
+	if d.Copier(a) == phrase.ByRegent {
+		advice = a.adviceWithCopies(c)
+	}
 	if c.Node == a.DataOn && c.Standing == StandingNoData { // a copy would overwrite the latest data
 		advice = "Bring that data back. To use what it has, run: regent accept {app} --on {node}"
 	}
@@ -306,7 +309,7 @@ var causeWords = map[Cause]wording{
 	CauseNobody:         {"no node of the list can run {app} now", "To check the nodes, run: regent doctor"},
 	CauseFirstCandidate: {"{app} runs under regent run, and {owner} was the first candidate to claim it", "To move it, stop that process. To see its history, run: regent events --app {app}"},
 	CauseNoCandidate:    {"{app} ran under regent run, and no machine runs it now", "To see its history, run: regent events --app {app}"},
-	CauseStaysWithData:  {"{app} stays on {owner}, because {copy} has only an incomplete copy of its data", phrase.ToMoveData("{app}", "{copy}")},
+	CauseStaysWithData:  {text: "{app} stays on {owner}, because {copy} has only an incomplete copy of its data"},
 	CauseAwaitsData:     {"{app} waits for {holder}, which has its latest data. The copy on {copy} is incomplete", phrase.ToAcceptLoss("{app}", "{copy}")},
 	CauseClaiming:       {"the best node that can run {app} is about to start it", toWatch},
 }
@@ -366,6 +369,10 @@ func (a *App) rule(d *Document) string {
 		return fmt.Sprintf("the job follows %s: it runs on that app's node, and only while that app runs. See: regent why %[1]s", a.Follows)
 	case len(a.Together) > 0 && (a.Cause == CauseTogether || a.Cause == CauseStarting):
 		return OneLine(fmt.Sprintf("these apps run on one node, and start in this order: %s. The node is chosen for %s. See: regent why %[2]s", Join(a.Together, ", "), a.Together[0]))
+	case a.Cause == CauseStaysWithData:
+		words += ". " + phrase.ToMoveData(d.Copier(a), a.Name, a.bestIncomplete())
+	case a.Cause == CauseAwaitsData && d.heldDatabase(a, a.bestIncomplete()) != "":
+		words += ": " + phrase.MayNotOpen(d.heldDatabase(a, a.bestIncomplete()))
 	case a.Cause == CauseAwaitsData && a.FailoverAt != 0:
 		words += ". If {holder} is not back at " + d.TimeText(a.FailoverAt) + ", the app starts on that copy"
 	case a.Cause == CauseTimeout && a.FailoverAt != 0:
@@ -442,7 +449,7 @@ var standingWords = map[Standing]wording{
 	StandingDisk:       {"it can't write to its data directory: the disk is full or read-only", "Run there: regent doctor"},
 	StandingNewer:      {text: "a newer regent has written the record. Upgrade this node"},
 	StandingIneligible: {text: "it fails the check eligible: {error}"},
-	StandingNoData:     {"it lacks the app's data: {error}", "Copy the data there. To use what it has, run: regent accept {app} --on {node}"},
+	StandingNoData:     {"it lacks the app's data: {error}", "Copy the data there, or add the key copy_every. To use what it has, run: regent accept {app} --on {node}"},
 	StandingIncomplete: {text: "its copy of the data is incomplete"},
 	StandingOutdated:   {"it has missed a regent apply, so it takes the app only if no other node can, and with the old settings", missed.Hint},
 	StandingUnchecked:  {text: "its check eligible has no result yet"},
@@ -476,7 +483,8 @@ type Candidate struct {
 	LagMS      *int64 `json:"lag_ms,omitempty"`     // how far a standby's copy of the data is behind the owner's last stamp; nil: unknown
 	Incomplete bool   `json:"incomplete,omitempty"` // a move to that node would lose the latest writes on App.DataOn
 
-	Copy copying.Report `json:"copy,omitzero"` // only with the key copy_every
+	Copy      copying.Report `json:"copy,omitzero"`         // only with the key copy_every
+	CopyAgeMS int64          `json:"copy_age_ms,omitempty"` // since the last whole copy began
 
 	LastRan   policy.Time     `json:"last_ran,omitempty"` // these two are unset for the owner, and if nothing is known
 	NeverRan  bool            `json:"never_ran,omitempty"`

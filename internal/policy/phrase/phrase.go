@@ -56,14 +56,6 @@ func ToAcceptLoss(app policy.App, on node.Name) string {
 	return fmt.Sprintf("To accept the loss, run: regent accept %s --on %s", app, on)
 }
 
-// MoveWithoutLoss names the steps of the guide.
-const MoveWithoutLoss = "To move an app without a loss, stop it, copy its data, drain its node, and start it"
-
-// ToMoveData is the advice for an app that stays with its data.
-func ToMoveData(app policy.App, to node.Name) string {
-	return fmt.Sprintf(MoveWithoutLoss+". To accept the loss, run: regent takeover %s --to %s --lose-data", app, to)
-}
-
 // ToAwaitCopies is the advice for voters with an incomplete copy of the records.
 const ToAwaitCopies = "stop no other voter until these copies are complete. To check again, run: regent doctor"
 

@@ -53,6 +53,19 @@ const (
 	NoFailover      Kind = "no_failover"
 )
 
+// The copies that regent makes.
+const (
+	NoRsync        Kind = "no_rsync"
+	StandbyFull    Kind = "standby_full"
+	CopyFails      Kind = "copy_fails"
+	CopyOverdue    Kind = "copy_overdue"
+	CopyKeyMissing Kind = "copy_key_missing"
+	CopyShared     Kind = "copy_shared"
+	FirstCopy      Kind = "first_copy"
+	SetAside       Kind = "set_aside"
+	DatabaseCopies Kind = "database_copies"
+)
+
 // Remarks of nodes. Each has the value of its status.RemarkKind, and needs no other condition.
 const (
 	Mount        Kind = "mount"
@@ -132,6 +145,16 @@ var Table = []Row{
 	{Kind: StandbyDiffers, Level: Notice, Topic: appsOfNode, Meaning: "a part of an app differs between a standby and the owner"},
 	{Kind: RehearsalFailed, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "a standby has failed its last rehearsal"},
 	{Kind: NoFailover, Level: Notice, Meaning: "no standby can run an app, or an app that it needs does not run"},
+
+	{Kind: NoRsync, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "a node of an app with `copy_every` lacks rsync"},
+	{Kind: StandbyFull, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "a standby has no room for the next copy of an app's data"},
+	{Kind: CopyFails, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "the copies to a standby fail for another reason"},
+	{Kind: CopyOverdue, Level: Degraded, Topic: appsOfNode, Meaning: "a copy is behind by more than twice `copy_every` and a minute"},
+	{Kind: CopyKeyMissing, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "a node lacks the key `copy_every`, which other nodes of the app have"},
+	{Kind: CopyShared, Level: Notice, Topic: appsOfNode, Meaning: "an app has `copy_every`, but its data is on shared storage, which regent does not copy"},
+	{Kind: FirstCopy, Level: Degraded, Topic: appsOfNode, Meaning: "a standby has no usable copy yet, and one is under way"},
+	{Kind: SetAside, Level: Degraded, Topic: appsOfNode, Meaning: "a node has set files aside that a copy would have destroyed"},
+	{Kind: DatabaseCopies, Level: Degraded, Meaning: "regent copies a database, and the app lacks the key `database_copies`"},
 
 	{Kind: Mount, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "the start of an app's unit mounts a disk that nothing unmounts"},
 	{Kind: Adopting, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "a unit or a project ran before it became an app, and has not stopped yet"},

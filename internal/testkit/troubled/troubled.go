@@ -3,7 +3,9 @@ package troubled
 
 import (
 	"testing"
+	"time"
 
+	"github.com/regent/regent/internal/policy/copying"
 	"github.com/regent/regent/internal/policy/standby"
 	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
@@ -71,6 +73,12 @@ func remark(kind status.RemarkKind) func(cluster) {
 	return func(c cluster) { c.n2.Remarks = status.Remarks{{App: "web", Kind: kind, Text: "a cause. Its way out"}} }
 }
 
+// copied gives the app the key copy_every, and its standby a report.
+func copied(r copying.Report) func(cluster) {
+	r.Every = policy.Duration(time.Minute)
+	return func(c cluster) { c.web.Candidates[0].Copy.Every, c.standby.Copy = r.Every, r }
+}
+
 var examples = map[trouble.Kind]func(cluster){
 	trouble.NoQuorum:      cluster.loseQuorum,
 	trouble.VotersDown:    func(c cluster) { c.Quorum.Up = c.Quorum.Up[:2] },
@@ -124,6 +132,22 @@ var examples = map[trouble.Kind]func(cluster){
 	trouble.StandbyDiffers:  func(c cluster) { c.web.Differences = []status.Difference{{Node: "n2@h", Name: "program"}} },
 	trouble.RehearsalFailed: func(c cluster) { c.standby.Rehearsal = &standby.Result{Failure: "it has crashed"} },
 	trouble.NoFailover:      func(c cluster) { c.standby.Standing = status.StandingDenied },
+
+	trouble.NoRsync:        copied(copying.Report{Failure: copying.NoRsync, Error: "rsync is missing. Install it"}),
+	trouble.StandbyFull:    copied(copying.Report{Failure: copying.Full, Error: "no room"}),
+	trouble.CopyFails:      copied(copying.Report{Failure: copying.Failed, Error: "input/output error"}),
+	trouble.CopyShared:     copied(copying.Report{Failure: copying.Shared, Error: "/srv/www is shared"}),
+	trouble.SetAside:       copied(copying.Report{Aside: "/srv/aside", AsideCount: 1}),
+	trouble.DatabaseCopies: copied(copying.Report{Undecided: true, Database: copying.Database{Kind: "SQLite", Path: "/srv/www/db"}}),
+	trouble.CopyKeyMissing: func(c cluster) { c.standby.Copy.Every = policy.Duration(time.Minute) },
+	trouble.CopyOverdue: func(c cluster) {
+		copied(copying.Report{})(c)
+		c.standby.LagMS = new(time.Hour.Milliseconds())
+	},
+	trouble.FirstCopy: func(c cluster) {
+		copied(copying.Report{})(c)
+		c.standby.Standing = status.StandingNoData
+	},
 
 	trouble.Mount:        remark(status.RemarkMount),
 	trouble.Adopting:     remark(status.RemarkAdopting),

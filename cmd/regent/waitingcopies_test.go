@@ -1,0 +1,24 @@
+package main
+
+import (
+	"testing"
+
+	"github.com/regent/regent/internal/policy/copying"
+	"github.com/regent/regent/internal/testkit/troubled"
+	"github.com/regent/regent/policy"
+)
+
+func TestACommandSaysThatItWaitsForACopy(t *testing.T) {
+	d := troubled.Well()
+	d.Apps[0].Candidates[1].Copy = copying.Report{Running: true, Percent: 47}
+	if got := waitReason(d, "n1@h", ""); got != "n1@h" {
+		t.Errorf("without a move: %s", got)
+	}
+	d.Apps[0].CopyRound.ID = 1
+	const want = "n1@h. The move waits for a copy of the data of web to n2@h (40 %), while the app runs on"
+	for _, app := range []policy.App{"web", ""} {
+		if got := waitReason(d, "n1@h", app); got != want {
+			t.Errorf("for the app %q: %s", app, got)
+		}
+	}
+}

@@ -1,0 +1,142 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/regent/regent/internal/policy/copying"
+	"github.com/regent/regent/internal/policy/phrase"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
+)
+
+// Words and forecasts about the copies that regent makes for the key "copy_every".
+
+// AddCopyAges sets Candidate.CopyAgeMS. Copies don't age while the app runs nowhere, and all of them are complete.
+func (d *Document) AddCopyAges(now policy.Time) {
+	for i := range d.Apps {
+		a := &d.Apps[i]
+		if !a.isCopied() || a.Node == "" && a.DataOn == "" {
+			continue
+		}
+		a.Candidates = slices.Clone(a.Candidates)
+		for j, c := range a.Candidates {
+			if c.Copy.Made != 0 && c.Node != a.Node && c.Copy.Failure != copying.Shared {
+				age := max(now.Sub(c.Copy.Made), time.Millisecond) // the clocks may differ
+				a.Candidates[j].CopyAgeMS = age.Milliseconds()
+			}
+		}
+	}
+}
+
+func (c Candidate) hasCopyKey() bool { return c.Copy.Every > 0 }
+
+func (a *App) isCopied() bool { return slices.ContainsFunc(a.Candidates, Candidate.hasCopyKey) }
+
+// copiedWith returns the apps of a's group whose data regent copies.
+func (d *Document) copiedWith(a *App) (copied []*App) {
+	for _, name := range a.group() {
+		member := a
+		if name != a.Name {
+			member = d.FindApp(name)
+		}
+		if member != nil && member.isCopied() {
+			copied = append(copied, member)
+		}
+	}
+	return copied
+}
+
+// Copier says who copies the data that moves with an app.
+func (d *Document) Copier(a *App) phrase.Copier {
+	if len(d.copiedWith(a)) > 0 || slices.ContainsFunc(d.followersOf(a), (*App).isCopied) {
+		return phrase.ByRegent
+	}
+	return phrase.ByUser
+}
+
+func progressWords(r copying.Report) string {
+	return fmt.Sprintf("%d %%, %.1f MB so far", r.Percent, float64(r.Bytes)/1e6)
+}
+
+// copyLines says how old the copies are, and what is under way.
+func (a *App) copyLines() (lines []string) {
+	if !a.isCopied() {
+		return nil
+	}
+	switch {
+	case a.CopyRound.Last:
+		lines = append(lines, "it has stopped, and waits for the last copy of its data")
+	case a.CopyRound.ID != 0:
+		lines = append(lines, "a move waits for a copy of its data, and the app runs on until then")
+	}
+	var ages []string
+	for _, c := range a.Candidates {
+		if c.CopyAgeMS > 0 {
+			age := time.Duration(c.CopyAgeMS) * time.Millisecond
+			ages = append(ages, fmt.Sprintf("the copy on %s is %v old", c.Node, age.Round(time.Second)))
+		}
+		if c.Copy.Running && !a.awaitsFirstCopy(c) {
+			lines = append(lines, fmt.Sprintf("a copy to %s is under way: %s", c.Node, progressWords(c.Copy)))
+		}
+		if c.Copy.Rests && c.Copy.Failure == "" && c.Node != a.Node {
+			lines = append(lines, fmt.Sprintf("the last copy of a move to %s has failed, so drains and failbacks wait a while. "+
+				"To try at once, run: regent takeover %s --to %[1]s", c.Node, a.Name))
+		}
+	}
+	if len(ages) > 0 {
+		lines = append(lines, Join(ages, ", "))
+	}
+	return lines
+}
+
+// awaitsFirstCopy reports whether a standby has no usable data, but is about to get it.
+func (a *App) awaitsFirstCopy(c Candidate) bool {
+	bothWork := copying.Works(c.Copy) && copying.Works(a.Candidate(a.Node).Copy)
+	return bothWork && c.Standing == StandingNoData && (c.Copy.Made == 0 || c.Copy.Running)
+}
+
+// adviceWithCopies never asks for a copy by hand. While the app runs, it does not offer to accept other data either.
+func (a *App) adviceWithCopies(c Candidate) string {
+	advice := c.advice()
+	switch {
+	case advice != standingWords[StandingNoData].command:
+		return advice
+	case a.Node != "":
+		return "It gets the data with the next whole copy"
+	}
+	return "It gets a copy when the node with the data is up. To use what it has, run: regent accept {app} --on {node}"
+}
+
+// heldDatabase returns the kind of the database that keeps a group from failing over to node n, or "".
+func (d *Document) heldDatabase(a *App, n node.Name) string {
+	for _, member := range d.copiedWith(a) {
+		if r := member.Candidate(n).Copy; r.Waits && r.Database.Kind != "" {
+			return r.Database.Kind
+		}
+	}
+	return ""
+}
+
+// copyAgeMS returns the age of the oldest copy of a group on node n.
+func (d *Document) copyAgeMS(a *App, n node.Name) (age int64) {
+	for _, member := range d.copiedWith(a) {
+		age = max(age, member.Candidate(n).CopyAgeMS)
+	}
+	return age
+}
+
+// withOlderCopies returns the standbys that would leave a failover to one with a newer copy.
+func (d *Document) withOlderCopies(a *App, without []node.Name) []node.Name {
+	made := map[node.Name]policy.Time{} // the nodes also compare sums
+	var newest policy.Time
+	ready := except(a.nodesWhere(Candidate.isReady), without)
+	for _, n := range ready {
+		for _, member := range d.copiedWith(a) {
+			made[n] += member.Candidate(n).Copy.Made
+		}
+		newest = max(newest, made[n])
+	}
+	return slices.DeleteFunc(ready, func(n node.Name) bool { return made[n] == newest || n == a.DataOn })
+}

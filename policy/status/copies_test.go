@@ -1,0 +1,101 @@
+package status
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/regent/regent/internal/policy/copying"
+	"github.com/regent/regent/internal/policy/trouble"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
+)
+
+// copiedCluster runs web on a@h. The copy on b@h is 40 s old, and that on c@h 10 s.
+func copiedCluster() (_ *Document, web *App, b *Candidate) {
+	const now, every = policy.Time(1e12), policy.Duration(time.Minute)
+	all := []node.Name{"a@h", "b@h", "c@h"}
+	d := &Document{Node: "a@h", Quorum: Quorum{OK: true, Mode: External}}
+	for _, n := range all {
+		d.Nodes = append(d.Nodes, Node{Name: n, State: NodeUp})
+	}
+	standby := func(n node.Name, age time.Duration) Candidate {
+		return Candidate{Node: n, Standing: StandingPriority, LagMS: new(int64), Copy: copying.Report{Every: every, Made: now.Add(-age)}}
+	}
+	d.Apps = []App{{
+		Name: "web", State: AppRunning, Node: "a@h", DataOn: "a@h", Cause: CauseBest, TimeoutMS: new(int64), Nodes: [][]node.Name{all[:1], all[1:2], all[2:]},
+		Candidates: []Candidate{{Node: "a@h", Standing: StandingRuns, Copy: copying.Report{Every: every}}, standby("b@h", 40*time.Second), standby("c@h", 10*time.Second)},
+	}}
+	d.AddCopyAges(now)
+	return d, &d.Apps[0], &d.Apps[0].Candidates[1]
+}
+
+func TestWhatTheStatusSaysAboutCopies(t *testing.T) {
+	for _, test := range []struct {
+		name   string
+		change func(web *App, b *Candidate)
+		kind   trouble.Kind
+		text   string
+	}{
+		{"all is well", func(*App, *Candidate) {}, "", "the copy on b@h is 40s old, the copy on c@h is 10s old"},
+		{"a long copy", func(_ *App, b *Candidate) { b.Copy.Running, b.Copy.Percent, b.Copy.Bytes = true, 42, 5e6 }, "", "to b@h is under way: 42 %, 5.0 MB"},
+		{"a late copy", func(_ *App, b *Candidate) { *b.LagMS = 180e3 }, "", "40s old"},
+		{"an overdue copy", func(_ *App, b *Candidate) { *b.LagMS = 181e3 }, trouble.CopyOverdue, "3m1s behind"},
+		{"a slow move", func(web *App, b *Candidate) { web.CopyRound.ID, *b.LagMS = 1, 600e3 }, "", "a move waits for a copy"},
+		{"a new standby", func(_ *App, b *Candidate) { b.Standing, b.Copy.Made = StandingNoData, 0 }, trouble.FirstCopy, "next whole copy"},
+		{"a full new standby", func(_ *App, b *Candidate) { b.Standing, b.Copy.Failure = StandingNoData, copying.Full }, trouble.StandbyFull, "Free some space"},
+		{"a newer node's failure", func(_ *App, b *Candidate) { b.Copy.Failure = "other" }, trouble.CopyFails, "the copies to b@h fail"},
+		{"another file", func(_ *App, b *Candidate) { b.Copy = copying.Report{} }, trouble.CopyKeyMissing, "b@h lacks the key"},
+		{"a boot", func(_ *App, b *Candidate) { *b = Candidate{Node: b.Node, Standing: StandingSyncing} }, "", "c@h is 10s old"},
+		{"files aside, and no key", func(web *App, b *Candidate) {
+			web.Candidates[0].Copy.Every, web.Candidates[2].Copy.Every = 0, 0
+			b.Copy = copying.Report{Aside: "/srv/aside", AsideCount: 2}
+		}, trouble.SetAside, "/srv/aside (the first of 2"},
+	} {
+		d, web, b := copiedCluster()
+		test.change(web, b)
+		var kinds []trouble.Kind
+		for _, found := range d.Troubles() {
+			kinds = append(kinds, found.Kind)
+		}
+		why := d.Explain(web)
+		if Join(kinds, " ") != string(test.kind) || !strings.Contains(why.Text(), test.text) || strings.Contains(why.Text(), "regent accept") {
+			t.Errorf("%s: got %v, and\n%s", test.name, kinds, why.Text())
+		}
+	}
+}
+
+func TestAFailoverGoesToTheNewestCopyButAMoveFollowsTheList(t *testing.T) {
+	d, web, _ := copiedCluster()
+	if f := d.Forecast("a@h")[0]; f.Then != "c@h" || f.LagMS != 10e3 || f.TriesFirst != "" {
+		t.Errorf("without the owner: %+v", f)
+	}
+	if f := d.Forecast("a@h", "c@h")[0]; f.Then != "b@h" || f.LagMS != 40e3 {
+		t.Errorf("without the newest copy too: %+v", f)
+	}
+	if next := d.Successor(web); next != "b@h" {
+		t.Errorf("a takeover goes to %s", next)
+	}
+}
+
+func TestADatabaseHoldsTheFailoverOfItsGroupButNoMove(t *testing.T) {
+	d, web, _ := copiedCluster()
+	web.Together = []policy.App{"front", "web"}
+	front := *web
+	front.Name, front.Candidates = "front", slices.Clone(web.Candidates)
+	for i := range web.Candidates {
+		front.Candidates[i].Copy = copying.Report{}
+		web.Candidates[i].Copy.Waits, web.Candidates[i].Copy.Database.Kind = true, "SQLite"
+	}
+	d.Apps = []App{front, *web}
+	for _, f := range d.Forecast("a@h") {
+		if f.Fate != FateHomeless || !strings.Contains(f.Reason, "regent accept front --on c@h") {
+			t.Errorf("got %+v", f)
+		}
+	}
+	p := d.Preview(Action{Verb: "takeover", App: "front", Node: "b@h"})
+	if p.LosesData || !strings.Contains(p.Facts(), "the data is copied to b@h") {
+		t.Errorf("got %+v", p)
+	}
+}

@@ -1,0 +1,114 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/regent/regent/internal/policy/copying"
+	"github.com/regent/regent/internal/policy/phrase"
+	"github.com/regent/regent/internal/policy/trouble"
+)
+
+// What is wrong with the copies that regent makes?
+
+// overdueSlack lets a copy take longer than a short "copy_every".
+const overdueSlack = time.Minute
+
+func (f *finder) copies(a *App) {
+	for _, c := range a.Candidates {
+		if t := f.copyTrouble(a, c); t.Kind != "" {
+			t.App, t.Node, t.Text = a.Name, c.Node, fmt.Sprintf("%s: %s", a.Name, t.Text)
+			f.add(t)
+		}
+		f.setAside(a, c)
+	}
+	f.undecidedDatabase(a)
+}
+
+// copyTrouble returns why a node has no recent copy, or can't give one. The Kind is empty if nothing is wrong.
+func (d *Document) copyTrouble(a *App, c Candidate) (t trouble.Trouble) {
+	r, every := c.Copy, time.Duration(c.Copy.Every)
+	switch {
+	case !a.isCopied(), d.FindNode(c.Node).State != NodeUp:
+	case r.Failure == copying.NoRsync:
+		t.Kind = trouble.NoRsync
+		t.Text, t.Advice, _ = strings.Cut(fmt.Sprintf("%s can't copy the data: %s", c.Node, r.Error), ". ")
+	case r.Failure == copying.Full:
+		t.Kind, t.Text = trouble.StandbyFull, fmt.Sprintf("%s is full: %s", c.Node, r.Error)
+		t.Advice = "Free some space there. The node tries again by itself"
+	case r.Failure == copying.Shared:
+		t.Kind, t.Text = trouble.CopyShared, fmt.Sprintf("%s gets no copies: %s", c.Node, r.Error)
+		t.Advice = "Remove copy_every, or put all the data on each machine's own disk"
+	case r.Failure != "":
+		t.Kind, t.Text = trouble.CopyFails, fmt.Sprintf("the copies to %s fail: %s", c.Node, r.Error)
+		t.Advice = "Fix the cause. The node tries again by itself"
+		t.Implied = a.Candidate(a.Node).Copy.Failure == copying.NoRsync
+	case !c.hasCopyKey() && c.hasLookedAtData():
+		t.Kind, t.Text = trouble.CopyKeyMissing, fmt.Sprintf("%s lacks the key copy_every, which other nodes have", c.Node)
+		t.Advice = "Give all nodes the same file and version, and run: regent apply"
+	case a.awaitsFirstCopy(c):
+		t.Kind, t.Text = trouble.FirstCopy, fmt.Sprintf("%s can't take over until it has a whole copy of the data", c.Node)
+		if r.Running {
+			t.Text += ": " + progressWords(r)
+		}
+		t.Advice = "The copy is under way. " + toWatch
+	case c.hasCopyKey() && a.State == AppRunning && a.CopyRound.ID == 0 && c.Lag() > 2*d.longestInterval(a)+overdueSlack:
+		t.Kind, t.Text = trouble.CopyOverdue, fmt.Sprintf("the copy on %s is %s, but copy_every is %v", c.Node, phrase.Behind(c.Lag()), every)
+		t.Advice = "Check the disks and the network, or raise copy_bandwidth or copy_every"
+	}
+	return t
+}
+
+// hasLookedAtData is false for a node that has just booted, and so has not told of its copies yet.
+func (c Candidate) hasLookedAtData() bool {
+	return c.LagMS != nil || c.Standing == StandingNoData || c.Standing == StandingRuns
+}
+
+// longestInterval covers a whole group, as Candidate.Lag does.
+func (d *Document) longestInterval(a *App) (every time.Duration) {
+	for _, member := range d.copiedWith(a) {
+		for _, c := range member.Candidates {
+			every = max(every, time.Duration(c.Copy.Every))
+		}
+	}
+	return every
+}
+
+// copiesExplain reports whether a standby lacks the group's data because of a trouble of this file.
+func (d *Document) copiesExplain(a *App, c Candidate) bool {
+	return c.Standing == StandingNoData && slices.ContainsFunc(d.copiedWith(a), func(member *App) bool {
+		kind := d.copyTrouble(member, member.Candidate(c.Node)).Kind
+		return kind != "" && kind != trouble.CopyShared
+	})
+}
+
+func (f *finder) setAside(a *App, c Candidate) {
+	where := c.Copy.Aside
+	if where == "" {
+		return
+	}
+	if c.Copy.AsideCount > 1 {
+		where += fmt.Sprintf(" (the first of %d such directories)", c.Copy.AsideCount)
+	}
+	f.add(trouble.Trouble{
+		Kind: trouble.SetAside, App: a.Name, Node: c.Node,
+		Text:   fmt.Sprintf("%s: %s has set aside files that the app's data lacks, in %s", a.Name, c.Node, where),
+		Advice: "Copy what you need to the node that runs the app, and then remove that directory",
+	})
+}
+
+// undecidedDatabase names no node, because only the standbys report the database, and they change with each move.
+func (f *finder) undecidedDatabase(a *App) {
+	i := slices.IndexFunc(a.Candidates, func(c Candidate) bool { return c.Copy.Undecided && c.Copy.Failure != copying.Shared })
+	if i < 0 {
+		return
+	}
+	db := a.Candidates[i].Copy.Database
+	f.add(trouble.Trouble{
+		Kind: trouble.DatabaseCopies, App: a.Name,
+		Text:   fmt.Sprintf("%s: %s", a.Name, phrase.HasDatabase(db.Kind, db.Path)),
+		Advice: phrase.ToChooseDatabaseCopies,
+	})
+}

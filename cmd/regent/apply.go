@@ -115,7 +115,7 @@ func (f *applyFlags) apply(ctx context.Context, c *client) error {
 		}
 	}
 	f.result.Changed = true
-	return cmp.Or(c.carryOut(ctx, doc, plan, reloads), unfinished(plan))
+	return cmp.Or(f.finish(ctx, c, doc, plan, reloads), unfinished(plan))
 }
 
 // statusWithQuorum waits only with --timeout, as in a script that has just started the nodes.

@@ -354,5 +354,5 @@ func (f *applyFlags) applyInstalled(ctx context.Context, c *client, shown rollou
 		f.result.Effects = append([]string{}, plan.Effects...)
 	}
 	f.result.Changed = f.result.Changed || !plan.Empty()
-	return cmp.Or(c.carryOut(ctx, doc, plan, reloads), unfinished(plan))
+	return cmp.Or(f.finish(ctx, c, doc, plan, reloads), unfinished(plan))
 }

@@ -31,6 +31,8 @@ type Survey struct {
 
 	Storage map[policy.App]string     `json:"storage,omitempty"` // what a Compose project fails to say about its data
 	Heirs   map[policy.App]policy.App `json:"heirs,omitempty"`   // for a dropped app, the new app that names its data
+
+	Copies map[policy.App][]string `json:"copies,omitempty"` // the warnings for each app with the key copy_every; a list may be empty, but not nil
 }
 
 // RunningUnit is a unit of the files that runs without regent.

@@ -190,6 +190,7 @@ func (p *planner) noteNodes() {
 			p.note("%s on %s: %s", app, join(p.where(func(o Node) bool { return o.Storage[app] == n.Storage[app] })), n.Storage[app])
 		}
 	}
+	p.noteCopies()
 	for _, unit := range collect(p.nodes, func(n Node) []string { return n.Unreleased }) {
 		p.note("on %s, %s", join(p.where(func(n Node) bool { return slices.Contains(n.Unreleased, unit) })), config.UnreleasedText(unit))
 	}

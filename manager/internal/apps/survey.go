@@ -24,11 +24,13 @@ func (r *Reloader) survey(files *config.Config, plan config.Reload) *config.Surv
 	s.ClusterSpecs, s.Hashes = st.Specs, files.OwnSettings().Hashed(r.Roster.Keys.Get().Hasher())
 	s.Specs = files.SpecsBeside(st.Specs, st.FirstVoters)
 	storage := async.Go(func() { s.Storage = r.surveyStorage(files) })
+	copies := async.Go(func() { s.Copies = r.surveyCopies(files) })
 	s.Running, s.Unreleased = r.runningUnits(files, plan.Config), r.unreleased(files)
 	s.Unreleased = slices.DeleteFunc(s.Unreleased, func(unit string) bool { // an earlier plan has named the others
 		return !slices.ContainsFunc(r.Agent.Config().Apps, func(a config.App) bool { return a.Unit == unit })
 	})
 	<-storage
+	<-copies
 	return &s
 }
 

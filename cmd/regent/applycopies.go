@@ -1,0 +1,39 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/regent/regent/policy/rollout"
+	"github.com/regent/regent/policy/status"
+)
+
+// finish carries out the plan. It then looks at the copied data again, because an app may make its database at its first start.
+func (f *applyFlags) finish(ctx context.Context, c *client, doc *status.Document, plan rollout.Plan, reloads []nodePlan) error {
+	if err := c.carryOut(ctx, doc, plan, reloads); err != nil {
+		return err
+	}
+	before := copyWarnings(reloads)
+	hasCopies := slices.ContainsFunc(surveyed(reloads), func(n rollout.Node) bool { return len(n.Copies) > 0 })
+	if !hasCopies {
+		return nil
+	}
+	after := copyWarnings(c.planReloads(ctx, answeringNodes(doc)))
+	added := slices.DeleteFunc(after, func(text string) bool { return slices.Contains(before, text) })
+	f.result.Notes = append(f.result.Notes, added...)
+	return printf(f.command, "%s", paragraph("Note:", added))
+}
+
+func copyWarnings(reloads []nodePlan) []string {
+	all := map[string]bool{}
+	for _, n := range surveyed(reloads) {
+		for app, texts := range n.Copies {
+			for _, text := range texts {
+				all[fmt.Sprintf("%s: %s", app, text)] = true
+			}
+		}
+	}
+	return slices.Sorted(maps.Keys(all))
+}

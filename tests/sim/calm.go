@@ -61,12 +61,19 @@ func (w *World) rest() {
 	if w.trace.on {
 		w.trace.line(w, "", "CALM", "%s, down %v", restNames[how], down)
 	}
+	if w.Knobs.Kept {
+		w.awaitCopiers()
+	}
 	w.settle(how)
 	if w.check.Err() != nil {
 		return
 	}
 	w.Stats.Calm++
 	w.quiet(how)
+	if w.check.Err() == nil && w.Knobs.Kept && w.data.happens(0.7) {
+		w.moveAtRest(how)
+		return
+	}
 	if w.check.Err() == nil && !w.Knobs.ByFiles && w.work.happens(0.5) {
 		w.relist()
 	}

@@ -38,6 +38,9 @@ type directory struct {
 	content
 	stamp stamp.Stamp
 	wiped bool
+
+	torn   bool // it was fetched while the app wrote
+	owners int  // see dataset
 }
 
 // dataset is the data of one app on all nodes.
@@ -48,6 +51,14 @@ type dataset struct {
 	record stamp.Record
 	truth
 	writer *run // the instance that has begun last
+	starts int
+
+	// Only if regent keeps the copies.
+	every     time.Duration
+	database  bool
+	aside     []*directory
+	owners    int // counts the moves
+	unplanned int // the last one without a complete copy
 }
 
 // truth says where the app has last started, and what it has written.
@@ -66,13 +77,15 @@ type knowledge struct {
 
 // stamper is what one node process knows about one dataset.
 type stamper struct {
-	watched stamp.Record
-	told    stamp.Report
-	epoch   policy.Epoch // of the last start
-	written stamp.Entry
-	unsaved bool
-	before  *baseline // nil: there is nothing to undo
-	excuse  excuse    // at the last claim
+	watched  stamp.Record
+	told     stamp.Report
+	epoch    policy.Epoch // of the last start
+	written  stamp.Entry
+	unsaved  bool
+	before   *baseline // nil: there is nothing to undo
+	excuse   excuse    // at the last claim
+	accepted bool      // an operator had accepted a loss by then
+	copier
 }
 
 type baseline struct {
@@ -87,6 +100,9 @@ func (w *World) makeDatasets() {
 	w.datasets, w.claims = map[policy.App]*dataset{}, map[string]bool{}
 	for _, s := range w.Knobs.Specs {
 		d := &dataset{app: s.App, shared: w.data.happens(0.15)}
+		if w.Knobs.Kept && w.data.happens(0.9) {
+			d.every, d.database = w.data.between(5*time.Second, copyEveryMax), w.data.happens(0.25)
+		}
 		dir := &directory{}
 		for range w.nodes {
 			if !d.shared {
@@ -100,7 +116,7 @@ func (w *World) makeDatasets() {
 
 func (d *dataset) found(a *simNode) []stamp.Found {
 	dir := d.dirs[a.index]
-	return []stamp.Found{{Name: dirName, MaxLag: stampMaxLag, Stamp: dir.stamp, Empty: dir.wiped, Original: d.shared}}
+	return []stamp.Found{{Name: dirName, MaxLag: stampMaxLag, Stamp: dir.stamp, Empty: dir.wiped, Original: d.shared, Kept: d.isKept()}}
 }
 
 func (w *World) date() policy.Time { return policy.TimeOf(realBegin.Add(w.now)) }
@@ -152,10 +168,11 @@ func (w *World) lookAtData(a *simNode, d *dataset) {
 		w.undoFailedStart(a, d)
 		st.watched = d.record
 	}
-	if report := stamp.Judge(st.watched, a.name, d.found(a)); report != st.told {
+	if report := w.withCopier(a, d, stamp.Judge(st.watched, a.name, d.found(a))); report != st.told {
 		st.told = report
 		w.tell(a, 0, machine.DataChecked{App: d.app, Report: report})
 	}
+	w.keepCopying(a, d)
 }
 
 // takeData reports whether the instance may execute its command. If not, its start fails or tries again.
@@ -165,6 +182,7 @@ func (w *World) takeData(r *run) bool {
 		return true
 	}
 	st := a.stampers[r.app]
+	w.cancelCopies(a, r.app)
 	restart := st.epoch == r.epoch
 	if a.frozen || !w.hasLease(a) || !restart && !w.reachesStore(a) {
 		w.onNode(a, 200*time.Millisecond, func() { w.exec(r) })
@@ -180,6 +198,11 @@ func (w *World) takeData(r *run) bool {
 		return false
 	}
 	w.checkLoss(a, d)
+	w.noteOwner(a, d)
+	d.starts++
+	if w.reachesStore(a) {
+		d.record.Bases = stamp.BasesAfter(d.record, d.found(a), entries)
+	}
 	if !restart {
 		st.before = nil
 		if record, found := stamp.AsSeen(d.record, d.found(a)); stamp.MayUndo(record, start, found[0]) {
@@ -226,6 +249,7 @@ func (w *World) writeData(r *run) {
 		return
 	}
 	w.Stats.DataWrites++
+	w.writeBefore = append(w.writeBefore, d.latest.last)
 	d.latest = content{d.latest.writes + 1, w.Stats.DataWrites}
 	d.dirs[r.node.index].content = d.latest
 	r.node.stampers[r.app].before = nil
@@ -263,7 +287,7 @@ func (w *World) undoFailedStart(a *simNode, d *dataset) {
 
 func (w *World) copyData(d *dataset, to *simNode) {
 	from := d.holder
-	if d.shared || from == nil || from == to || from.pid == 0 || d.dirs[from.index].wiped {
+	if d.shared || d.isKept() || from == nil || from == to || from.pid == 0 || d.dirs[from.index].wiped {
 		return
 	}
 	*d.dirs[to.index] = *d.dirs[from.index]
@@ -273,6 +297,9 @@ func (w *World) copyData(d *dataset, to *simNode) {
 // beginDataFaults adds copies to a storm, and the faults that matter most to them.
 func (w *World) beginDataFaults() {
 	c := w.data
+	if w.Knobs.Kept {
+		w.beginCopyFaults()
+	}
 	anyData := func() *dataset { return w.datasets[pick(c, w.Knobs.Specs...).App] }
 	w.duringStorm(c.scale(time.Second, 20*time.Second), func() { w.copyData(anyData(), pick(c, w.nodes...)) })
 	w.duringStorm(10*time.Minute, func() { w.wipeData(anyData(), pick(c, w.nodes...)) })

@@ -59,7 +59,7 @@ func (w *World) hasFitData(job policy.App) bool {
 	if !w.Knobs.Copies || a == nil {
 		return true
 	}
-	report := w.datasets[job].judge(a)
+	report := w.withCopier(a, w.datasets[job], w.datasets[job].judge(a))
 	return report.State == stamp.Fit && report == a.stampers[job].told && !w.awaitsHolder(a, w.datasets[job])
 }
 

@@ -49,6 +49,7 @@ func (w *World) noteNews(a *simNode, in machine.Input) {
 	switch in := in.(type) {
 	case machine.Heard:
 		b := in.Heartbeat
+		w.noticeRounds(a, b)
 		n := &a.news[w.nodeOf(b.Node).index]
 		if w.pidOf[b.Process] > w.pidOf[n.heartbeat.Process] || b.Process == n.heartbeat.Process && b.N > n.heartbeat.N {
 			n.heartbeat, n.heardAt, n.hungUp = b, w.now, false
@@ -90,6 +91,7 @@ func (w *World) noteClaim(a *simNode, act machine.Write) {
 		acceptedForService := st.excuse == excuse{d.holder, lossAccepted}
 		if !w.Knobs.isJob(app) || d.app == app && !acceptedForService {
 			st.excuse = excuse{d.holder, w.whyGiveUp(a, d)}
+			st.accepted = d.holder != nil && w.isLossAccepted(a, d)
 		}
 	}
 }
@@ -162,15 +164,15 @@ func (w *World) timeoutOf(d *dataset) policy.Timeout {
 	return w.Knobs.Specs[slices.IndexFunc(w.Knobs.Specs, func(s *policy.Spec) bool { return s.App == d.app })].Timeout
 }
 
-// waitsForEver reports whether the app has no failover, or its next start is a command.
+// waitsForEver reports whether the app has no failover or a database, or its next start is a command.
 func (w *World) waitsForEver(d *dataset) bool {
 	rec := w.appRecord(w.groupOf(d.app)[0].app)
-	return w.timeoutOf(d) == policy.Infinite || rec.First != policy.FirstNone || rec.Want == policy.WantStopped
+	return d.database || w.timeoutOf(d) == policy.Infinite || rec.First != policy.FirstNone || rec.Want == policy.WantStopped
 }
 
 // losesData adds --lose-data to some commands.
 func (w *World) losesData(verb machine.Verb) bool {
-	return w.Knobs.Copies && (verb == machine.VerbTakeover || verb == machine.VerbDrain) && w.data.happens(0.25)
+	return w.Knobs.Copies && w.round.faults && (verb == machine.VerbTakeover || verb == machine.VerbDrain) && w.data.happens(0.25)
 }
 
 func (w *World) isLossAccepted(a *simNode, d *dataset) bool {
@@ -214,7 +216,7 @@ func (w *World) awaitsHolder(a *simNode, d *dataset) bool {
 	}
 	said := d.holder.stampers[d.app].told // a node outside the list does not look
 	switch {
-	case !stamp.Lacks(d.judge(a), said):
+	case !stamp.Lacks(d.judge(a), said), w.catchesUp(d):
 		return false
 	case d.holder.pid == 0:
 		return w.waitsForEver(d)

@@ -35,6 +35,7 @@ type simNode struct {
 
 	knowledge      // only with Knobs.Copies
 	downUntil Time // see keepDown
+	copyFault copyFault
 
 	tickAt  Time // time of the next tick; 0 if none is scheduled
 	tickGen uint64

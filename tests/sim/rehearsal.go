@@ -260,6 +260,9 @@ func (w *World) planMishap(l *lead) {
 			l.mishap = noMishap
 		}
 	}
+	if w.Knobs.Copies && l.mishap == standbyDies { // it is the holder then; see loseHolder
+		l.mishap = appFails
+	}
 	ownsAny := slices.ContainsFunc(w.allRuns(), func(r *run) bool { return r.node == l.standby })
 	if !viewOf(l.home).FindApp(l.app()).Candidate(l.To).Standing.Unable() && !ownsAny && !w.fewAreUp && !w.lacksWitness {
 		return

@@ -28,10 +28,14 @@ var (
 	flagDuration = flag.Duration("duration", 0, "TestSim: begin no simulation after this much real time")
 	flagRehearse = flag.Bool("rehearse", false, "TestSim and TestSeed: operators also rehearse apps")
 	flagCopies   = flag.Bool("copies", false, "TestSim and TestSeed: the apps write data, and the standbys copy it")
+	flagKept     = flag.Bool("kept", false, "TestSim and TestSeed: like -copies, but regent keeps the copies in all seeds, not only in some")
 )
 
 // knobsByFlags is NewKnobs with the settings that no seed selects.
 func knobsByFlags(seed uint64) *Knobs {
+	if *flagKept || *flagCopies && seed%11 >= 7 {
+		return withKeptCopies(seed)
+	}
 	if *flagRehearse {
 		return withRehearsals(seed)
 	}
@@ -99,7 +103,7 @@ func TestSim(t *testing.T) {
 	took := time.Since(began)
 	t.Logf("%d simulations, %.0f simulated hours in %.1f s: %.1f h/s, %d CPUs", s.simulations, s.hours, took.Seconds(), s.hours/took.Seconds(), runtime.GOMAXPROCS(0))
 	t.Logf("%+v", s.stats)
-	if s.simulations > 60 && !*flagCopies && !t.Failed() {
+	if s.simulations > 60 && !*flagCopies && !*flagKept && !t.Failed() {
 		demandEvents(t, &s.stats)
 	}
 }
@@ -207,10 +211,12 @@ func failure(seed uint64, hours float64, knobs func(uint64) *Knobs) string {
 	if hours != defaultHours {
 		flags = fmt.Sprintf(" -hours=%g", hours)
 	}
-	if k.Copies {
+	switch {
+	case k.Kept:
+		flags += " -kept"
+	case k.Copies:
 		flags += " -copies"
-	}
-	if k.Rehearsals {
+	case k.Rehearsals:
 		flags += " -rehearse"
 	}
 	return fmt.Sprintf("seed %d at %v: %v\n%s%s\nreplay: go test ./tests/sim -run TestSeed$ -seed=%d%s -v", seed, w.Now(), v, k.Describe(), tail, seed, flags)

@@ -43,7 +43,7 @@ var dataTeeth = []tooth{
 	holderTooth("a crash counts as a lost machine", "TestAnAppWaitsForItsHolderAfterAProofOfDeath", "return stamp.Crashed", "return stamp.Lost"),
 	holderTooth("the app waits for a lost machine", "TestALostHolderIsReplacedAsFastAsWithoutData", "return stamp.Lost", "return stamp.Crashed"),
 	holderTooth("a copy from before the stop replaces version 0.4.0", "TestOnlyStopCopyDrainStartLeavesAHolderOf040", " && a.data.Copied > a.releasedAt", ""),
-	dataTooth("a copy from before the last owner passes", "rule.go", "case !s.SameOwner(last.Stamp):", "case false:"),
+	dataTooth("a copy from before the last owner passes", "rule.go", "case !s.SameOwner(last.Stamp) && !r.isAncestor(f):", "case false:"),
 	dataTooth("a copy may lag for ever", "rule.go", "case lag > f.MaxLag:", "case false:"),
 	dataTooth("foreign data passes", "rule.go", "case s.ID != last.ID:", "case false:"),
 	dataTooth("a stamp without its files passes", "rule.go", "f.hasLostItsFiles() && (", "false && ("),

@@ -34,6 +34,7 @@ type tooth struct {
 	singleton bool // the simulation is that of tests/sim/singleton
 	rehearse  bool // the simulation has rehearsals
 	copies    bool // the simulation counts lost writes
+	kept      bool // and regent keeps the copies
 }
 
 // edit replaces the only occurrence of edit.old with edit.new. The file's path is relative to the
@@ -58,7 +59,7 @@ func TestTeeth(t *testing.T) {
 		t.Skip("takes minutes: make teeth")
 	}
 	parallel := make(chan struct{}, min(2, runtime.GOMAXPROCS(0)))
-	for _, tt := range slices.Concat(teeth, witnessTeeth, freezeTeeth, packageTeeth, voterTeeth, singletonTeeth, slewTeeth, jobTeeth, reachTeeth, dataTeeth, rehearsalTeeth) {
+	for _, tt := range slices.Concat(teeth, witnessTeeth, freezeTeeth, packageTeeth, voterTeeth, singletonTeeth, slewTeeth, jobTeeth, reachTeeth, dataTeeth, keptTeeth, rehearsalTeeth) {
 		if !strings.Contains(tt.name, *flagToothRun) {
 			continue
 		}
@@ -77,7 +78,7 @@ func TestTeeth(t *testing.T) {
 
 // TestTeethFit checks that each edit still matches exactly one place in the source, and that the named tests exist.
 func TestTeethFit(t *testing.T) {
-	for _, tt := range slices.Concat(teeth, witnessTeeth, freezeTeeth, packageTeeth, voterTeeth, singletonTeeth, slewTeeth, jobTeeth, reachTeeth, dataTeeth, rehearsalTeeth) {
+	for _, tt := range slices.Concat(teeth, witnessTeeth, freezeTeeth, packageTeeth, voterTeeth, singletonTeeth, slewTeeth, jobTeeth, reachTeeth, dataTeeth, keptTeeth, rehearsalTeeth) {
 		files, err := tt.apply("../..")
 		if err != nil {
 			t.Errorf("%s: %v", tt.name, err)
@@ -140,7 +141,7 @@ func (tt *tooth) search(t *testing.T, bin string, from int) {
 	t.Helper()
 	seeds, args := singletonSeeds, []string{"-test.run", "^TestSim$", "-test.v", "-test.timeout", "1h", fmt.Sprint("-from=", from)}
 	if !tt.singleton {
-		seeds, args = toothSeeds, append(args, fmt.Sprint("-hours=", toothHours), fmt.Sprint("-rehearse=", tt.rehearse), fmt.Sprint("-copies=", tt.copies))
+		seeds, args = toothSeeds, append(args, fmt.Sprint("-hours=", toothHours), fmt.Sprint("-rehearse=", tt.rehearse), fmt.Sprint("-copies=", tt.copies), fmt.Sprint("-kept=", tt.kept))
 	}
 	run := exec.CommandContext(t.Context(), bin, append(args, fmt.Sprint("-seeds=", seeds+1-from))...)
 	run.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=400")
@@ -301,7 +302,7 @@ var teeth = []tooth{
 		{inMachine + "session.go", "|| m.anyDistributedRuns() ", ""},
 	}},
 	{name: "closed before the processes are gone", by: `I4`, edits: []edit{
-		{inMachine + "exit.go", "if m.anyRun() || slices", "if slices"},
+		{inMachine + "exit.go", "if !m.hasWoundDown() || slices", "if slices"},
 	}},
 	{name: "an unknown claim is taken for granted", by: `I2`, edits: []edit{
 		{inMachine + "record.go", "\tr.unanswered++\n", "\tr.unanswered++\n\tif r.op == OpClaim {\n\t\tm.forget(r)\n\t\tm.accepted(r, r.write.Expect+1)\n\t\treturn\n\t}\n"},

@@ -53,6 +53,9 @@ type World struct {
 	datasets map[policy.App]*dataset // only with Knobs.Copies
 	claims   map[string]bool         // by the ID of the write; see noteClaim
 
+	writeBefore []int // for each write of an app, the one before it in the same directory
+	copiesEnd   Time  // when the last copy of a storm ends
+
 	newFiles     bool // the latest config files list the switcher app as distributed; see Knobs.ByFiles
 	lacksWitness bool // in this calm, nodes may have to wait for Lease.Grace
 	fewAreUp     bool // in this calm, half of the panel may be down
@@ -124,6 +127,7 @@ type Stats struct {
 	NoCommand, Relisted, Outlasted, Twins, Iced, Thawed        int
 	Rehearsals, Trials, Returns                                int
 	DataWrites, LostWrites, CompleteMoves, WrongData, Undone   int
+	Fetched, SetAside, PlannedMoves, FailedMoves               int
 
 	Losses [lossReasons]int
 }
@@ -154,6 +158,7 @@ func (s *Stats) all() []*int {
 		&s.NoCommand, &s.Relisted, &s.Outlasted, &s.Twins, &s.Iced, &s.Thawed,
 		&s.Rehearsals, &s.Trials, &s.Returns,
 		&s.DataWrites, &s.LostWrites, &s.CompleteMoves, &s.WrongData, &s.Undone,
+		&s.Fetched, &s.SetAside, &s.PlannedMoves, &s.FailedMoves,
 	}
 }
 

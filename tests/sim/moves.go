@@ -1,0 +1,201 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
+)
+
+// The checks for copies that regent keeps. Those of losses.go hold too, so no planned move loses a write.
+//
+//	C1  a copy replaces no write that exists nowhere else
+//	C2  nothing is set aside after planned moves alone
+//	C3  only an operator starts an app on the copy of a running database
+//	C4  at rest, a drain, a takeover and a shutdown move the app with one start
+//	C5  at rest, a failed copy leaves the app where it is: without a restart, or with few if only the last copy fails
+//	C6  at rest, the newest copy replaces a lost holder
+
+// ownersKnown is how many moves a copy may miss before it counts as unique.
+const ownersKnown = 7
+
+// includes reports whether one content has all writes of another.
+func (w *World) includes(whole, part content) bool {
+	id := whole.last
+	for id > part.last {
+		id = w.writeBefore[id-1]
+	}
+	return id == part.last
+}
+
+// replace commits a copy.
+func (w *World) replace(a *simNode, d *dataset, fetched directory, unique bool) {
+	old := *d.dirs[a.index]
+	*d.dirs[a.index] = fetched
+	w.Stats.Fetched++
+	w.traceData(a, d, "fetched")
+	if unique && old.owners >= max(d.unplanned, d.owners-ownersKnown, 1) {
+		w.check.Fail("C2", "%s sets files of %s aside, although all moves since %+v were planned", a.name, d.app, old)
+	}
+	hasAll := func(dir *directory) bool { return w.includes(dir.content, old.content) }
+	switch {
+	case hasAll(&fetched):
+	case unique:
+		w.Stats.SetAside++
+		d.aside = append(d.aside, &old)
+	case !slices.ContainsFunc(d.dirs, hasAll) && !slices.ContainsFunc(d.aside, hasAll):
+		w.check.Fail("C1", "%s replaces the last directory of %s with write %d", a.name, d.app, old.last)
+	}
+}
+
+// noteOwner is called before the app starts on a node's directory.
+func (w *World) noteOwner(a *simNode, d *dataset) {
+	dir := d.dirs[a.index]
+	if dir.torn && d.database && !w.isLossAccepted(a, d) && !a.stampers[d.app].accepted {
+		w.check.Fail("C3", "%s starts %s on the copy of a running database", a.name, d.app)
+	}
+	last := d.record.Dirs[dirName]
+	isOwn := d.holder == a && dir.stamp.SameOwner(last.Stamp)
+	isFinal := last.Final != 0 && dir.stamp.Final == last.Final
+	if d.record.Accepted != "" || dir.content != d.latest || !isOwn && !isFinal {
+		d.owners++
+		d.unplanned = d.owners
+	} else if !isOwn {
+		d.owners++
+	}
+	dir.owners, dir.torn = d.owners, false
+}
+
+// catchesUp reports whether a planned move in a calm would complete a node's copy.
+func (w *World) catchesUp(d *dataset) bool {
+	return d.isKept() && !d.shared && d.holder != nil && w.instanceOn(d.holder, d.app) != nil
+}
+
+// awaitCopiers lets a calm begin when the copies of the storm have ended, and no standby rests after a failed move.
+func (w *World) awaitCopiers() {
+	isBusy := func(a *simNode) bool {
+		return a.copyFault != noCopyFails || a.pid != 0 && slices.ContainsFunc(w.Knobs.Specs, func(s *policy.Spec) bool {
+			return w.withCopier(a, w.datasets[s.App], a.stampers[s.App].told).Copy.Rests
+		})
+	}
+	began := w.now
+	for calmSince := w.now; w.check.Err() == nil && w.now < max(calmSince, w.copiesEnd)+copyEveryMax; {
+		w.runUntil(w.now + time.Second)
+		if slices.ContainsFunc(w.nodes, isBusy) {
+			calmSince = w.now
+		}
+		if calmSince-began > 70*time.Minute {
+			w.check.Fail("C5", "last copies fail again and again without a fault")
+		}
+	}
+}
+
+// move is one attempt to move a group at rest.
+type move struct {
+	data     *dataset // of its first app
+	from     *simNode
+	standbys []*simNode
+}
+
+// moveAtRest tries one move whose result is known.
+func (w *World) moveAtRest(how rest) {
+	k, c := w.Knobs, w.data
+	i := k.head(c.IntN(len(k.Specs)))
+	d := w.datasets[k.Specs[i].App]
+	isOutside := func(member *dataset) bool { return !w.catchesUp(member) }
+	if how != restStart || k.BadDisk != "" || k.After || k.isJob(d.app) || w.triesAgain() || slices.ContainsFunc(w.groupOf(d.app), isOutside) {
+		return
+	}
+	m := move{data: d, from: d.holder}
+	for _, n := range w.standing(how, i).Candidates {
+		if n != m.from.name {
+			m.standbys = append(m.standbys, w.nodeOf(n))
+		}
+	}
+	if len(m.standbys) == 0 || !slices.Contains(w.specOf(k.Specs[i]).Nodes(), m.from.name) {
+		return
+	}
+	w.noteMove(d.app)
+	w.traceData(m.from, d, "MOVE")
+	pick(c, w.moveByCommand, w.moveByCommand, w.moveByShutdown, w.loseHolder)(m)
+}
+
+func (w *World) moveByCommand(m move) {
+	const watchFor, restartsMax = 150 * time.Second, 2
+	c, d := w.data, m.data
+	fault, starts := pick(c, noCopyFails, noCopyFails, allCopiesFail, lastCopiesFail), d.starts
+	for _, a := range w.nodes {
+		a.copyFault = fault
+		defer func() { a.copyFault = noCopyFails }()
+	}
+	cmd := machine.Command{Verb: machine.VerbTakeover, App: d.app}
+	if c.happens(0.5) {
+		cmd = machine.Command{Verb: machine.VerbDrain, Node: m.from.name, For: watchFor + 5*time.Second, By: "an operator"}
+	}
+	answer := &machine.Refusal{Reason: "no answer"}
+	w.commandThen(pick(c, m.standbys...), cmd, func(err *machine.Refusal) { answer = err })
+	w.runUntil(w.now + watchFor)
+	starts = d.starts - starts
+	isAboutOthers := cmd.Verb == machine.VerbDrain && len(w.Knobs.Specs) > len(w.groupOf(d.app)) && answer != nil
+	switch {
+	case fault == noCopyFails && isAboutOthers:
+	case fault == noCopyFails:
+		w.wantMoved(m, starts)
+		if answer != nil {
+			w.check.Fail("C4", "the answer to %s is: %v", cmd.Verb, answer)
+		}
+	case d.holder != m.from || answer == nil || starts > restartsMax || fault == allCopiesFail && (starts > 0 || !d.isWritten()):
+		w.check.Fail("C5", "after fault %d, %s has started %d times, last on %s. The answer to %s is: %v", fault, d.app, starts, d.holder.name, cmd.Verb, answer)
+	default:
+		w.Stats.FailedMoves++
+	}
+}
+
+func (w *World) wantMoved(m move, starts int) {
+	w.Stats.PlannedMoves++
+	if d := m.data; d.holder == m.from || !d.isWritten() || starts != 1 {
+		w.check.Fail("C4", "%s was to leave %s, and has started %d times, last on %s", d.app, m.from.name, starts, d.holder.name)
+	}
+}
+
+// failsOver reports whether the cluster goes on without the holder.
+func (w *World) failsOver(m move) bool {
+	return w.timeoutOf(m.data) != policy.Infinite && len(w.nodes) > 2 && w.Knobs.Voters != 1
+}
+
+func (w *World) moveByShutdown(m move) {
+	if !w.failsOver(m) {
+		return
+	}
+	starts, lost := m.data.starts, m.data.unplanned
+	m.from.held = true
+	w.shutdown(m.from)
+	w.runUntil(w.now + time.Minute)
+	w.wantMoved(m, m.data.starts-starts)
+	if m.data.unplanned != lost {
+		w.check.Fail("C4", "%s has shut down without a last copy of %s", m.from.name, m.data.app)
+	}
+}
+
+// loseHolder first lets one standby get ahead of the others.
+func (w *World) loseHolder(m move) {
+	d, newest := m.data, pick(w.data, m.standbys...)
+	if !w.failsOver(m) || slices.ContainsFunc(w.groupOf(d.app), func(d *dataset) bool { return d.database }) {
+		return
+	}
+	for _, a := range w.nodes {
+		if a != newest {
+			a.copyFault = allCopiesFail
+			defer func() { a.copyFault = noCopyFails }()
+		}
+	}
+	w.runUntil(w.now + copyEveryMax + 2*lookMax)
+	w.fall(m.from)
+	for end := w.now + w.boundOfAll(); d.holder == m.from && w.now < end; {
+		w.runUntil(w.now + 100*time.Millisecond)
+	}
+	if d.holder != newest {
+		w.check.Fail("C6", "%s is on %s, but %s had the newest copy", d.app, d.holder.name, newest.name)
+	}
+}

@@ -1,0 +1,29 @@
+package sim
+
+const (
+	fileCopies  = inMachine + "copies.go"
+	fileDescent = "internal/policy/stamp/descent.go"
+)
+
+// keptTooth is a bug in the rules for the key "copy_every", which the main simulation must notice.
+func keptTooth(name, by string, e edit) tooth {
+	return tooth{name: "data: kept: " + name, by: by, also: "why", kept: true, edits: []edit{e}}
+}
+
+// moveTooth is such a bug that a scenario must notice.
+func moveTooth(name, test string, e edit) tooth {
+	return tooth{name: "data: kept: " + name, by: test, pkg: "tests/machinetest", edits: []edit{e}}
+}
+
+var keptTeeth = []tooth{
+	keptTooth("a former owner sets nothing aside", "C1", edit{fileDescent, "case s.Node == self:", "case false:"}),
+	keptTooth("a planned move sets files aside", "C2", edit{fileDescent, "case s.Final != 0 && base.Final >= s.Final:", "case false:"}),
+	keptTooth("a database fails over", "C3|loss", edit{inMachine + "holder.go", "p.Database = m.dataOn(h.app, n).Copy.Waits", ""}),
+	keptTooth("a copy gets the stamp of its end", "loss", edit{"internal/policy/stamp/offer.go", "\t\t\te.Final = 0", "\t\t\te.Final = end[i].Final"}),
+	keptTooth("the release waits for no copy", "C4|I5|I6", edit{inMachine + "owner.go", " || a.awaitsLastCopy()", ""}),
+	keptTooth("the stop waits for no copy", "C5", edit{fileCopies, "return k.head.move.HoldsStop() &&", "return false &&"}),
+	moveTooth("priority beats a newer copy", "TestTheNewestCopyReplacesALostHolder", edit{inMachine + "holder.go", " || m.keepingOf(head).isNewerOn(other, n)", ""}),
+	moveTooth("a failed move is repeated at once", "TestAFailedLastCopyCostsOneRestart", edit{fileCopies, "!theirs.Rests ||", "true ||"}),
+	moveTooth("a group moves before it has started", "TestAHangingLastCopyCostsAGroupOneRestart", edit{fileCopies, "m.reportOf(b, owner).Began", "m.reportOf(k.head, owner).Began"}),
+	moveTooth("a shutdown waits for no copy", "TestAShutdownKeepsItsLeaseDuringALongLastCopy", edit{inMachine + "exit.go", " && !slices.ContainsFunc(m.apps, (*app).awaitsLastCopy)", ""}),
+}

@@ -204,6 +204,7 @@ func sanitizeApps(in []machine.AppHeartbeat) (apps []machine.AppHeartbeat) {
 			a.Crashes.Last.Node, a.Crashes.Last.Reason = "", truncateText(a.Crashes.Last.Reason)
 			a.Failback.Node, a.Failback.Setting = labelOrEmpty(a.Failback.Node, labelMax), labelOrEmpty(a.Failback.Setting, idMax)
 			a.Data.State, a.Data.Problem = labelOrEmpty(a.Data.State, idMax), truncateText(a.Data.Problem)
+			a.Fault, a.Data.Fault = labelOrEmpty(a.Fault, idMax), labelOrEmpty(a.Data.Fault, idMax)
 			a.Data.Holder = labelOrEmpty(a.Data.Holder, labelMax)
 			a.Crashes.Last.Cause.Kind = labelOrEmpty(a.Crashes.Last.Cause.Kind, idMax)
 			a.About = sanitizeAbout(a.About)

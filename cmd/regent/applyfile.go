@@ -20,6 +20,7 @@ import (
 	"github.com/regent/regent/cmd/regent/doctor"
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/policy/delivery"
+	"github.com/regent/regent/internal/policy/phrase"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
@@ -174,7 +175,7 @@ func (f *applyFlags) propose(ctx context.Context, c *client, k *courier, nodes [
 	}
 	for _, n := range absentNodes(doc) {
 		if doc.FindNode(n).Name != "" { // the plan's own note is for files that were copied by hand
-			shown.Notes = slices.DeleteFunc(slices.Clone(shown.Notes), func(note string) bool { return strings.HasPrefix(note, string(n)+" does not answer") })
+			shown.Notes = slices.DeleteFunc(slices.Clone(shown.Notes), func(note string) bool { return note == phrase.NotCompared(n) })
 			shown.Notes = append(shown.Notes, fmt.Sprintf("%s does not answer, so it keeps its old file. When the node is back, run this command again", n))
 		}
 	}
@@ -212,7 +213,7 @@ func (k *courier) refusals(checks []checkedNode) error {
 		if i := slices.IndexFunc(n.Changes, func(c config.Change) bool { return c.Effect == config.Unusable }); i >= 0 {
 			c := n.Changes[i]
 			cause := c.Advice
-			if !strings.Contains(cause, config.ErrMachine.Error()) {
+			if c.Detail != "" { // the advice lacks a cause that may quote a command
 				cause = fmt.Sprintf("%s could not start with the new settings: %s", config.AppOf(c.Key), c.Detail)
 			}
 			n.err = failure("apply on "+string(n.name), "%s", cause).withHint("fix that on the machine or in the file, and run the command again")

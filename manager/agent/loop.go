@@ -11,6 +11,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/policy/fault"
 	"github.com/regent/regent/internal/policy/filechange"
 	"github.com/regent/regent/internal/policy/stamp"
 	"github.com/regent/regent/manager/run"
@@ -243,7 +244,7 @@ func (l *loop) perform(ctx context.Context, a machine.Action) {
 		l.workers.Go(func() {
 			result := machine.CleanupRetried{App: a.App}
 			if err := cleanup.Retry(); err != nil {
-				result.Error = truncate(err.Error())
+				result.Error, result.Fault = truncate(err.Error()), fault.Of(err)
 			}
 			l.Post(result)
 		})
@@ -405,12 +406,12 @@ func (l *loop) startApp(a machine.StartApp) {
 			l.Post(machine.Remarked{App: a.App, Kind: status.RemarkKilled, Text: status.KilledText(err)})
 		}
 		if err := i.Result().CleanupErr; err != nil {
-			l.Post(machine.CleanupFailed{Run: a.Run, Error: truncate(err.Error())})
+			l.Post(machine.CleanupFailed{Run: a.Run, Error: truncate(err.Error()), Fault: fault.Of(err)})
 		}
 		if e := i.Result(); e.Started {
-			l.Post(machine.Exited{Run: a.Run, WrongData: errors.Is(e.Err, stamp.ErrRefused), Unfit: !e.Normal && unfit(), Normal: e.Normal, Unhealthy: e.Unhealthy, Status: e.Status, Cause: e.Cause, Reason: truncate(e.Text())})
+			l.Post(machine.Exited{Run: a.Run, WrongData: errors.Is(e.Err, stamp.ErrRefused), Fault: fault.Of(e.Err), Unfit: !e.Normal && unfit(), Normal: e.Normal, Unhealthy: e.Unhealthy, Status: e.Status, Cause: e.Cause, Reason: truncate(e.Text())})
 		} else {
-			l.Post(machine.StartFailed{Run: a.Run, WrongData: errors.Is(e.Err, stamp.ErrRefused), Unfit: unfit(), NeverReady: e.NeverReady, LastLines: e.LastLines, Status: e.Status, Cause: e.Cause, Reason: truncate(e.Text())})
+			l.Post(machine.StartFailed{Run: a.Run, WrongData: errors.Is(e.Err, stamp.ErrRefused), Fault: fault.Of(e.Err), Unfit: unfit(), NeverReady: e.NeverReady, LastLines: e.LastLines, Status: e.Status, Cause: e.Cause, Reason: truncate(e.Text())})
 		}
 	})
 }

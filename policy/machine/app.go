@@ -87,7 +87,7 @@ func (m *Machine) addApp(ac AppConfig) *app {
 	a := &app{AppConfig: ac}
 	a.setSpec(ac.Spec)
 	a.fitness.FoundAtBoot(ac.Broken, ac.Rechecked)
-	a.fitness.InheritCleanup(ac.CleanupError)
+	a.fitness.InheritCleanup(ac.CleanupError, ac.CleanupFault)
 	a.key, a.restartType, a.permitted = policy.AppKey(ac.App), ac.Type, m.disk.Permitted(ac.App, !ac.Denied)
 	sorted.Put(&m.apps, a, func(a *app) policy.App { return a.App })
 	m.appOf[ac.App] = a

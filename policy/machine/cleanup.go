@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/regent/regent/internal/policy/fault"
 	"github.com/regent/regent/internal/policy/phrase"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
@@ -30,6 +31,7 @@ type (
 	CleanupFailed struct {
 		Run   InstanceID
 		Error string
+		Fault fault.Fault
 	}
 
 	// RetryCleanup runs a failed cleanup again. The result arrives as CleanupRetried.
@@ -39,6 +41,7 @@ type (
 	CleanupRetried struct {
 		App   policy.App
 		Error string
+		Fault fault.Fault
 	}
 )
 
@@ -61,7 +64,7 @@ func (in CleanupDetached) apply(m *Machine) {
 
 func (in CleanupFailed) apply(m *Machine) {
 	if a := m.touchRun(in.Run); a != nil && a.fitness.Cleanup() < fitness.Unclean {
-		m.failCleanup(a, in.Error)
+		m.failCleanup(a, in.Error, in.Fault)
 	}
 }
 
@@ -71,7 +74,7 @@ func (in CleanupRetried) apply(m *Machine) {
 		return
 	}
 	if m.touch(a); in.Error != "" {
-		m.failCleanup(a, in.Error)
+		m.failCleanup(a, in.Error, in.Fault)
 	} else {
 		a.fitness.CleanedUp()
 		m.retryCleanup(a)
@@ -80,16 +83,16 @@ func (in CleanupRetried) apply(m *Machine) {
 	}
 }
 
-func (m *Machine) failCleanup(a *app, why string) {
-	a.fitness.CleanupFailed(why)
-	m.emit(audit.Event{Type: audit.CleanupFailed, App: a.App, Node: m.cfg.Self, Warning: true, Detail: describeUnclean(a.App, m.cfg.Self, why)})
+func (m *Machine) failCleanup(a *app, why string, f fault.Fault) {
+	a.fitness.CleanupFailed(why, f)
+	m.emit(audit.Event{Type: audit.CleanupFailed, App: a.App, Node: m.cfg.Self, Warning: true, Detail: describeUnclean(a.App, m.cfg.Self, why, f)})
 	m.markChanged()
 }
 
 // reportEarlierCleanupFailure reports a cleanup that failed before this process started.
 func (m *Machine) reportEarlierCleanupFailure(a *app) {
 	if a.fitness.Cleanup() == fitness.Inherited {
-		m.failCleanup(a, a.fitness.CleanupError())
+		m.failCleanup(a, a.fitness.CleanupError(), a.fitness.CleanupFault())
 	}
 }
 
@@ -112,7 +115,7 @@ func (m *Machine) refuseUnclean(a *app) *Refusal {
 	if a = m.unclean(a); a == nil {
 		return nil
 	}
-	return &Refusal{RefuseBlocked, describeUnclean(a.App, m.cfg.Self, a.fitness.CleanupError())}
+	return &Refusal{RefuseBlocked, describeUnclean(a.App, m.cfg.Self, a.fitness.CleanupError(), a.fitness.CleanupFault())}
 }
 
 // awaitsReset reports whether the app's cleanup has failed here and no other node can run the app
@@ -122,9 +125,9 @@ func (m *Machine) awaitsReset(a *app) bool {
 		a.order == orderNone && m.liveOwner(a) == "" && !m.anyCandidate(a, status.StandingSyncing, status.StandingUnstarted, status.StandingNoSession))
 }
 
-func describeUnclean(app policy.App, n node.Name, why string) string {
+func describeUnclean(app policy.App, n node.Name, why string, f fault.Fault) string {
 	what := "cleanup"
-	if phrase.IsAboutUnmount(why) {
+	if fault.OfCleanup(f, why).IsUnmount() {
 		what = "unmount"
 	}
 	return fmt.Sprintf("the %s failed on %s: %s. Fix the cause, then run: regent reset %s", what, n, why, app)
@@ -144,7 +147,7 @@ func (m *Machine) unclean(a *app) *app {
 func (m *Machine) uncleanNote(a *app) (note policy.Unclean) {
 	for _, b := range m.groupOrSelf(a) {
 		if b.fitness.CleanupError() != "" && !note.Blocks && m.head(a) == a && a.rec != nil {
-			note = policy.Unclean{Node: m.cfg.Self, Epoch: a.rec.Owner.Epoch, Error: b.fitness.CleanupError(), Blocks: b.CleanupBlocks, Disk: m.cfg.Disk}
+			note = policy.Unclean{Node: m.cfg.Self, Epoch: a.rec.Owner.Epoch, Error: b.fitness.CleanupError(), Blocks: b.CleanupBlocks, Disk: m.cfg.Disk, Fault: b.fitness.CleanupFault()}
 		}
 	}
 	return note
@@ -170,14 +173,26 @@ func (m *Machine) mayRemoveNote(a *app) bool {
 	return resets && (mb == nil || !mb.isUp() && mb.liveSession() == nil)
 }
 
+// block returns what keeps the app from all nodes, or "".
+func (a *app) block() fault.Fault {
+	switch {
+	case !a.rec.IsBlocked():
+		return ""
+	case fault.OfCleanup(a.rec.Unclean.Fault, a.rec.Unclean.Error).IsUnmount():
+		return fault.UnmountBlocks
+	}
+	return fault.CleanupBlocks
+}
+
 func (a *app) refuseByNote() *Refusal {
-	effect := " may have left something behind: "
-	if a.rec.IsBlocked() && phrase.IsAboutUnmount(a.rec.Unclean.Error) {
+	note, effect := a.rec.Unclean, " may have left something behind: "
+	switch a.block() {
+	case fault.UnmountBlocks:
 		effect = phrase.MayStillBeMounted
-	} else if a.rec.IsBlocked() {
+	case fault.CleanupBlocks:
 		effect = status.StartsNowhere
 	}
-	return &Refusal{RefuseBlocked, string(a.App) + effect + describeUnclean(a.App, a.rec.Unclean.Node, a.rec.Unclean.Error)}
+	return &Refusal{RefuseBlocked, string(a.App) + effect + describeUnclean(a.App, note.Node, note.Error, note.Fault)}
 }
 
 // withCleanupResult makes a finished command fail if it has stopped an app whose cleanup has then failed.
@@ -188,7 +203,8 @@ func (m *Machine) withCleanupResult(c *call, result *Refusal) *Refusal {
 		case a == nil, result != nil && result.Kind != RefuseNowhere && result.Kind != RefuseOvertaken: // it has another cause
 		case a.Spec == nil && c.Verb == VerbStop: // a local app has no record
 			if on := m.nodesWhere(a, a.fitness.CleanupError() != "", func(ab AppHeartbeat) bool { return everywhere && ab.Unable == status.StandingCleanup }); len(on) > 0 {
-				return &Refusal{RefuseBlocked, describeUnclean(a.App, on[0], cmp.Or(m.reportOf(a, on[0]).Error, a.fitness.CleanupError()))}
+				why := cmp.Or(m.reportOf(a, on[0]).Error, a.fitness.CleanupError())
+				return &Refusal{RefuseBlocked, describeUnclean(a.App, on[0], why, m.faultOn(a, on[0], status.StandingCleanup, why))}
 			}
 		case a.rec == nil || a.rec.Unclean.Node == "":
 		case c.Verb == VerbStart && !c.AtBoot && a.rec.IsBlocked(), c.Verb == VerbDrain && a.rec.Unclean.Node == c.Node,

@@ -129,6 +129,10 @@ func (e runEnd) exit(r *run, now Instant, wall policy.Time) status.Exit {
 
 // forgetCrashes clears the counters when the app has run well for a while, here or on another node.
 func (m *Machine) forgetCrashes(a *app) {
+	if a.crashes.Summary().Recurs && m.passed(a.crashes.SeriesEnds()) {
+		a.crashes.EndSeries()
+		m.markChanged()
+	}
 	switch c := &a.crashes; {
 	case c.Summary().Restarts == 0 && !a.fitness.BacksOff(), !m.isHealthy(a), m.hasFollowerDown(a):
 		c.EndWait()

@@ -13,12 +13,13 @@ type CrashReport struct {
 	Down     bool        `json:"down,omitempty"` // the app has not run there since, and got no start or stop command
 	Loop     bool        `json:"loop,omitempty"` // the node has given up after a crash loop
 	Restarts int         `json:"restarts,omitempty"`
+	Recurs   bool        `json:"recurs,omitempty"`
 	Next     policy.Time `json:"next,omitempty"` // when the node's pause is over
 }
 
 func (m *Machine) crashReport(a *app) CrashReport {
 	c := a.crashes.Summary()
-	r := CrashReport{Last: c.Last, Down: c.Down, Loop: a.fitness.FailedBy(fitness.CrashLoop), Restarts: c.Restarts}
+	r := CrashReport{Last: c.Last, Down: c.Down, Loop: a.fitness.FailedBy(fitness.CrashLoop), Restarts: c.Restarts, Recurs: c.Recurs}
 	if next := m.nextAttempt(a); next.at > m.now {
 		r.Next = next.wall
 	}

@@ -29,7 +29,7 @@ func (m *Machine) failedHere(a *app, f fitness.Failure) {
 
 // failure describes an end after which this node gives up: a failed start, or the last crash of a loop.
 func (e runEnd) failure(now Instant) fitness.Failure {
-	f := fitness.Failure{Why: e.reason, Curable: e.unfit, EndedAt: now}
+	f := fitness.Failure{Why: e.reason, Fault: e.fault, Curable: e.unfit, EndedAt: now}
 	if !e.couldNotStart() {
 		f.Kind = fitness.CrashLoop
 	} else if e.wrongData {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/policy/copying"
+	"github.com/regent/regent/internal/policy/fault"
 	"github.com/regent/regent/internal/policy/stamp"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/internal/lease"
@@ -90,6 +91,7 @@ type AppHeartbeat struct {
 	Unable  status.Standing    `json:"unable,omitempty"`  // why the node can't run the app, even after a start command
 	Retry   bool               `json:"retry,omitempty"`   // the pause after a failed start is over
 	Error   string             `json:"error,omitempty"`   // why the start failed
+	Fault   fault.Fault        `json:"fault,omitempty"`   // the cause behind Error
 	Running bool               `json:"running,omitempty"` // only for a local app
 	Epoch   policy.Epoch       `json:"epoch,omitempty"`   // the highest epoch that the node remembers
 	Run     policy.Epoch       `json:"run,omitempty"`     // epoch of the latest claim, while the node has a live instance
@@ -308,6 +310,7 @@ func (m *Machine) appHeartbeat(a *app) AppHeartbeat {
 	// A node with a broken disk always says why it can't run the app, because its copy of the app's node list may be outdated.
 	if a.Defined && (a.started || !a.permitted || a.fitness.CleanupError() != "" || a.fitness.Failed() || a.Spec == nil) || a.listed(m.cfg.Self) || m.lacksDisk(a) {
 		ab.Unable, ab.Error = m.groupObstacle(a)
+		ab.Fault = m.faultOn(a, m.cfg.Self, ab.Unable, ab.Error)
 	}
 	if ab.Unable == "" && m.tellsIncomplete(a) {
 		ab.Unable = status.StandingIncomplete

@@ -3,6 +3,7 @@ package machine
 import (
 	"time"
 
+	"github.com/regent/regent/internal/policy/fault"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -95,10 +96,11 @@ type (
 		Cause  status.ExitCause
 		Reason string
 
-		NeverReady bool   // the program ran, but ended before its ready check passed
-		LastLines  string // the end of its output; Reason includes it
-		Unfit      bool   // as in Exited
-		WrongData  bool   // the node has refused to start the app on its data
+		NeverReady bool        // the program ran, but ended before its ready check passed
+		LastLines  string      // the end of its output; Reason includes it
+		Unfit      bool        // as in Exited
+		WrongData  bool        // the node has refused to start the app on its data
+		Fault      fault.Fault // only with WrongData
 	}
 
 	// Exited says that an instance has ended, and that all its processes are confirmed gone. It
@@ -113,6 +115,7 @@ type (
 		Unhealthy time.Duration // time since the last good health check, if failed checks ended the instance
 		Unfit     bool          // the app has a problem on this node, and ProgramsChecked tells when it is gone
 		WrongData bool          // as in StartFailed, for the run of a job
+		Fault     fault.Fault
 	}
 
 	// Proved answers a Prove. Gone means that the node's process and all its recorded process groups

@@ -44,6 +44,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/regent/regent/internal/policy/fault"
 	"github.com/regent/regent/internal/policy/standby"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
@@ -111,6 +112,7 @@ type AppConfig struct {
 	CrashLoopGiven  bool             // this node's files set on_crash_loop
 	StartLimit      time.Duration    // a start fails if it takes longer; 0: see startMax
 	CleanupError    string           // why the last cleanup on this node has failed; empty: it has not
+	CleanupFault    fault.Fault      // the cause behind CleanupError
 	CleanupBlocks   bool             // after a failed cleanup, no node starts the app until a reset
 	EligibleRetries int              // after this many failures of the check "eligible" in a row, the owner hands over; 0: there is no check
 	HasAddresses    bool             // ReachProbed will tell whether clients could reach them here

@@ -67,7 +67,7 @@ func (m *Machine) redefine(ac AppConfig) {
 		a.data = stamp.Report{}
 	}
 	if isNew {
-		a.fitness.InheritCleanup(ac.CleanupError)
+		a.fitness.InheritCleanup(ac.CleanupError, ac.CleanupFault)
 		m.introduce(a, inFiles)
 	}
 }

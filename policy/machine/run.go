@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/regent/regent/internal/policy/fault"
 	"github.com/regent/regent/internal/policy/phrase"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
@@ -80,6 +81,7 @@ type runEnd struct {
 	wrongData   bool   // the app has not run, so whatever its type, the next node tries
 	onTrial     bool   // see endOnTrial
 	afterThaw   bool   // a freeze may have caused it
+	fault       fault.Fault
 	followUp    followUp
 	doubt       doubt
 	of          *app // in the claim of a group's first app: the member that really ended; see endGroup
@@ -301,7 +303,7 @@ func (in StartFailed) apply(m *Machine) {
 			e.kind = endNormal
 		}
 	}
-	m.runEnded(in.Run, e.refusedIf(in.WrongData))
+	m.runEnded(in.Run, e.refusedIf(in.WrongData, in.Fault))
 }
 
 func (in Exited) apply(m *Machine) {
@@ -312,12 +314,13 @@ func (in Exited) apply(m *Machine) {
 	if in.Normal {
 		e.kind = endNormal
 	}
-	m.runEnded(in.Run, e.refusedIf(in.WrongData))
+	m.runEnded(in.Run, e.refusedIf(in.WrongData, in.Fault))
 }
 
-func (e runEnd) refusedIf(wrongData bool) runEnd {
+func (e runEnd) refusedIf(wrongData bool, f fault.Fault) runEnd {
 	if wrongData {
 		e.kind, e.followUp, e.wrongData = endStartFailed, tryNextNode, true
+		e.fault = f
 	}
 	return e
 }
@@ -372,6 +375,9 @@ func (m *Machine) runEnded(id InstanceID, e runEnd) {
 	}
 	if !e.stopped() {
 		a.crashes.Exited(uint64(r.id), e.exit(r, m.now, m.cfg.Wall()))
+	}
+	if a.isCrash(e) && !e.couldNotStart() {
+		a.crashes.Crashed(m.now)
 	}
 	switch {
 	case e.stopped():

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/regent/regent/internal/policy/fault"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/internal/lease"
 	"github.com/regent/regent/policy/node"
@@ -21,6 +22,7 @@ type Status struct {
 	Phase        NodePhase
 	DoubtsServer bool     // this node's usual server may be unable to reach the records
 	Waiting      []string // what this node waits for, as readable text
+	WaitFault    fault.Fault
 	Missing      []node.Name
 	Session      policy.Session
 	Fence        Instant       // when the apps of Session must be gone; 0 without a session
@@ -48,7 +50,7 @@ func (s *Status) Document(cluster string, quorum status.Quorum, downVoters []nod
 		quorum.OK = false
 	}
 	d := status.Document{Cluster: cluster, Node: s.Node, Quorum: quorum, WaitingFor: s.Missing, Waiting: s.Waiting, Nodes: s.Nodes, Apps: s.Apps}
-	d.Files = s.Files
+	d.Files, d.WaitFault = s.Files, s.WaitFault
 	d.Paused, d.Pauses = len(s.Pauses) > 0, s.Pauses
 	return d.Complete(downVoters)
 }
@@ -67,6 +69,9 @@ func (m *Machine) status(cache *statusCache) Status {
 		Node: m.cfg.Self, Phase: m.phase, DoubtsServer: m.lease.ViaOtherServer() || !m.bucket.ready || m.bucket.lost != "", Waiting: m.waitingFor(), Missing: m.missing(),
 		Session: m.lease.Holder(), Fence: m.lease.Deadline().At, Trusted: m.mayWrite(), Renewal: m.throttle.took,
 		Stall: m.lease.Stall(m.now, m.bucket.seq, m.hindrances()), ProofsIgnored: m.proofsIgnored, SlowFailovers: m.slowFailovers,
+	}
+	if len(s.Waiting) > 0 {
+		s.WaitFault = m.waitFault()
 	}
 	s.Files, s.Specs, s.FirstVoters = m.fileProblems(), m.spec.current.Specs, m.spec.current.FirstServers()
 	s.Nodes = append(s.Nodes, m.selfStatus())

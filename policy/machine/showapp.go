@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/regent/regent/internal/policy/fault"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -47,6 +48,11 @@ func (m *Machine) describe(a *app, load weights) *status.App {
 	}
 	m.addOrders(a, &st)
 	m.addFrost(a, &st)
+	if st.Error != "" {
+		st.Fault = cmp.Or(st.Fault, fault.Other)
+	} else {
+		st.Fault = ""
+	}
 	st.Wanted, st.Ended, st.BlocksDrain = m.isWanted(a, &st), m.hasEndedByItself(a, &st), m.drainObstacles(a)
 	return &st
 }
@@ -89,9 +95,9 @@ func (m *Machine) appStatus(a *app) status.App {
 	}
 	s.WaitingFor = a.firstStart.node
 	if s.State != status.AppRunning && m.localCopy(a) != "" {
-		s.Error = status.WaitsForLocalCopy(m.localCopy(a))
+		s.Fault, s.Error = fault.LocalCopy, status.WaitsForLocalCopy(m.localCopy(a))
 	} else if on, text := m.foreignMount(a); on != "" && s.State != status.AppRunning {
-		s.Error = status.WaitsForUnmount(on, text)
+		s.Fault, s.Error = fault.ForeignMount, status.WaitsForUnmount(on, text)
 	}
 	switch s.State {
 	case status.AppRunning, status.AppStarting, status.AppStopping:

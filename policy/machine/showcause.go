@@ -22,6 +22,7 @@ func (m *Machine) explain(a *app, load weights) (status.Cause, []status.Candidat
 	for _, n := range a.Spec.Nodes() {
 		v := status.Candidate{Node: n, Weight: load[n]}
 		v.Standing, v.Error = m.standing(a, n, chosenNode, cause, load)
+		v.Fault = m.faultOn(a, n, v.Standing, v.Error)
 		v.Retry = v.Standing == status.StandingFailed && m.retryIsDue(m.head(a), n)
 		vs = append(vs, v)
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/regent/regent/internal/policy/fault"
 	"github.com/regent/regent/internal/policy/phrase"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
@@ -21,6 +22,7 @@ func (m *Machine) addCrashes(a *app, s *status.App) {
 	var next policy.Time
 	add := func(n node.Name, r CrashReport, failure string) {
 		s.Restarts += r.Restarts
+		s.CrashesRecur = s.CrashesRecur || r.Recurs
 		if old := cmp.Or(s.LastExit, &status.Exit{}); cmp.Or(cmp.Compare(r.Last.Epoch, old.Epoch), cmp.Compare(r.Last.Time, old.Time)) > 0 {
 			r.Last.Node = n
 			s.LastExit, down = new(r.Last), r.Down && (s.Local() || r.Last.Epoch == s.Epoch)
@@ -115,29 +117,36 @@ func (m *Machine) addAfter(a *app, s *status.App) {
 // if no other node can run it, or if an infinite failover timeout keeps it on the node of the failure.
 func (m *Machine) showUnclean(a *app, s *status.App) {
 	var failures []string
+	var cause fault.Fault
 	needed, awaited := false, false
-	add := func(n node.Name, unable status.Standing, why string) {
+	add := func(n node.Name, unable status.Standing, why string, f fault.Fault) {
 		if unable == status.StandingCleanup {
-			failures, needed = append(failures, describeUnclean(a.App, n, why)), needed || slices.Contains(s.StartedOn, n)
+			if fault.OfCleanup(f, why).IsUnmount() {
+				cause = fault.Unmount
+			}
+			failures, needed = append(failures, describeUnclean(a.App, n, why, f)), needed || slices.Contains(s.StartedOn, n)
 			awaited = awaited || s.Cause == status.CauseInfinite && n == a.rec.Owner.Node
 		}
 	}
 	if b := m.unclean(a); b == a {
-		add(m.cfg.Self, status.StandingCleanup, b.fitness.CleanupError())
+		add(m.cfg.Self, status.StandingCleanup, b.fitness.CleanupError(), b.fitness.CleanupFault())
 	} else if b != nil {
-		add(m.cfg.Self, status.StandingCleanup, b.blame(b.fitness.CleanupError()))
+		add(m.cfg.Self, status.StandingCleanup, b.blame(b.fitness.CleanupError()), b.fitness.CleanupFault())
 	}
 	for mb, ab := range m.reporters(a) {
-		add(mb.name, ab.Unable, ab.Error)
+		add(mb.name, ab.Unable, ab.Error, ab.Fault)
 	}
 	if a.rec.IsBlocked() {
 		failures, awaited = []string{a.refuseByNote().Reason}, true
+		cause = a.block()
 	}
 	othersTry := slices.ContainsFunc(s.Candidates, func(c status.Candidate) bool { return c.Standing == status.StandingFailed })
 	nowhere := s.Cause == status.CauseNobody || s.Cause == status.CauseFailed || s.Local() && len(s.RunningOn) == 0
 	if awaited || needed && nowhere && !othersTry {
 		s.State, s.Cause, s.FailoverAt, s.NextAttempt, s.Error = status.AppBlocked, status.CauseCleanup, 0, 0, ""
+		s.Fault = ""
 	}
+	s.Fault = cmp.Or(s.Fault, cause)
 	s.Error = strings.TrimPrefix(strings.Join(append([]string{s.Error}, failures...), "; "), "; ")
 }
 
@@ -241,6 +250,7 @@ func (m *Machine) addGroups(all []status.App) {
 			s.State = head.State
 		case head.Node == "":
 			s.State, s.Cause, s.Error, s.WaitEnds = head.State, head.Cause, head.Error, head.WaitEnds
+			s.Fault = head.Fault
 			s.FailoverAt, s.WaitingFor, s.NextAttempt = head.FailoverAt, head.WaitingFor, head.NextAttempt
 		case !a.isStopped():
 			s.State, s.Cause, s.FailoverAt = status.AppWaiting, status.CauseTogether, 0
@@ -280,6 +290,7 @@ func (m *Machine) addData(a *app, s *status.App) {
 	}
 	i := slices.IndexFunc(s.Candidates, func(c status.Candidate) bool { return c.Standing == status.StandingNoData })
 	if i >= 0 && s.Cause == status.CauseNobody && s.State == status.AppWaiting {
+		s.Fault = fault.NoData
 		s.Error = phrase.WaitsForData + string(s.Candidates[i].Node) + ": " + s.Candidates[i].Error
 	}
 }

@@ -3,6 +3,7 @@ package machine
 import (
 	"slices"
 
+	"github.com/regent/regent/internal/policy/fault"
 	"github.com/regent/regent/internal/policy/phrase"
 	"github.com/regent/regent/policy/status"
 )
@@ -21,6 +22,7 @@ func (m *Machine) showFollowing(a *app, s, head *status.App) {
 	case m.liveOwner(a) != "", a.newer, s.Cause == status.CauseStuck, a.rec.IsBlocked():
 	case head.Node == "":
 		s.State, s.Cause, s.Error, s.WaitEnds = head.State, head.Cause, head.Error, head.WaitEnds
+		s.Fault = head.Fault
 		s.FailoverAt, s.WaitingFor, s.NextAttempt = head.FailoverAt, head.WaitingFor, head.NextAttempt
 		if head.Cause == status.CauseAwaitsData && s.DataOn == "" { // only the service can say for which data
 			s.Cause, s.Error = status.CauseTogether, ""
@@ -33,7 +35,7 @@ func (m *Machine) showFollowing(a *app, s, head *status.App) {
 	default:
 		s.State, s.Cause, s.FailoverAt = status.AppWaiting, status.CauseTogether, 0
 		if on >= 0 && s.Candidates[on].Standing.Unable() {
-			s.Error = s.Candidates[on].Sentence()
+			s.Fault, s.Error = fault.Other, s.Candidates[on].Sentence()
 		}
 		if on >= 0 && s.Candidates[on].Standing == status.StandingIncomplete {
 			step := ". Copy the data from "

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/regent/regent/internal/policy/fault"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
 )
@@ -15,7 +16,7 @@ func (m *Machine) waitingFor() []string {
 	out := m.describeAbsent(m.missing())
 	switch b := &m.bucket; {
 	case m.phase != PhaseUp:
-	case b.lost != "" && (!b.ready || m.lease.Holder() == "" || m.cannotReadStore()): // a node with a session can work without the mirror for a while
+	case m.missesStore():
 		out = append(out, status.WaitsForStore+": "+b.lost)
 	case !b.ready:
 		out = append(out, status.WaitsForStore+" to answer")
@@ -37,6 +38,19 @@ func (m *Machine) waitingFor() []string {
 		out = append(out, "the end of the lease that this node had before its restart")
 	}
 	return out
+}
+
+// missesStore reports whether the node waits for a store that it has lost. A node with a session can work without the mirror for a while.
+func (m *Machine) missesStore() bool {
+	return m.bucket.lost != "" && (!m.bucket.ready || m.lease.Holder() == "" || m.cannotReadStore())
+}
+
+// waitFault returns the cause behind the last text of waitingFor.
+func (m *Machine) waitFault() fault.Fault {
+	if m.phase == PhaseUp && (m.missesStore() || !m.bucket.ready) {
+		return fault.NoStore
+	}
+	return fault.Other
 }
 
 func (m *Machine) describeNewBucketWait() string {

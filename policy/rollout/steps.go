@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/regent/regent/internal/policy/missed"
+	"github.com/regent/regent/internal/policy/phrase"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
@@ -161,7 +162,7 @@ func (p *planner) noteNodes() {
 		if p.doc.FindNode(n).Name == "" {
 			p.note("%s has never joined this cluster. If the machine is new, run: sudo regent invite | ssh %s sudo regent join. Otherwise correct the name", n, n.Host())
 		} else {
-			p.note("%s does not answer, so its files were not compared. Copy the file there. When the node is back, run: regent apply", n)
+			p.note("%s", phrase.NotCompared(n))
 		}
 	}
 	for _, n := range p.nodes {

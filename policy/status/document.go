@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/policy/copying"
+	"github.com/regent/regent/internal/policy/fault"
 	"github.com/regent/regent/internal/policy/standby"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
@@ -34,6 +35,7 @@ type Document struct {
 	// describes, as text, everything that this node waits for.
 	WaitingFor []node.Name `json:"waiting_for,omitempty"`
 	Waiting    []string    `json:"waiting,omitempty"`
+	WaitFault  fault.Fault `json:"wait_fault,omitempty"` // the cause behind the last text of Waiting
 
 	Files []FileProblem `json:"files,omitempty"`
 
@@ -317,6 +319,7 @@ type App struct {
 	Follows    policy.App         `json:"follows,omitempty"`  // of a job: the app, or the first app of the group, on whose node it runs
 	After      []policy.App       `json:"after,omitempty"`    // these apps must run before this app starts
 	Error      string             `json:"error"`
+	Fault      fault.Fault        `json:"fault,omitempty"`      // the cause behind Error
 	Cause      Cause              `json:"cause"`                // why the app runs on its node, or does not run
 	Candidates []Candidate        `json:"candidates,omitempty"` // one per node of its list
 
@@ -352,6 +355,8 @@ type App struct {
 	Paused    bool          `json:"paused,omitempty"`
 	Failback  *Failback     `json:"failback,omitempty"` // set while the app waits to move back
 
+	CrashesRecur bool `json:"crashes_recur,omitempty"` // it crashes again and again, although it runs well in between
+
 	Restarts    int         `json:"restarts"`     // on all nodes that are up, since the app last ran well
 	NextAttempt policy.Time `json:"next_attempt"` // set while all nodes that could run the app are in backoff
 	LastExit    *Exit       `json:"last_exit"`
@@ -360,6 +365,8 @@ type App struct {
 
 // Local reports whether the app is not distributed: it runs on every node where it is started.
 func (a *App) Local() bool { return len(a.Nodes) == 0 && !a.Singleton }
+
+func (a *App) fault() fault.Fault { return fault.OfApp(a.Fault, a.Error) }
 
 // rank returns the place of a node in the app's list, or -1. Nodes of equal priority share a place.
 func (a *App) rank(n node.Name) int {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/regent/regent/internal/policy/phrase"
+	"github.com/regent/regent/internal/policy/fault"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 )
@@ -228,7 +228,7 @@ func (c Candidate) mayClaim() bool { return c.isReady() || c.Retry }
 // After a crash loop, the app does start there.
 func (a *App) lastStop(load map[node.Name]int, without []node.Name) node.Name {
 	starts := func(c Candidate) bool {
-		return (c.isReady() || c.Retry && (strings.HasPrefix(c.Error, phrase.CrashLoop) || c.RepeatsRehearsal())) && (!c.Rehearsal.Failed() || c.Rehearsal.Closed)
+		return (c.isReady() || c.Retry && (c.fault() == fault.CrashLoop || c.RepeatsRehearsal())) && (!c.Rehearsal.Failed() || c.Rehearsal.Closed)
 	}
 	return cmp.Or(a.choose(load, without, starts), a.choose(load, without, Candidate.mayClaim))
 }

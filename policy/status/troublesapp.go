@@ -128,15 +128,21 @@ func (f *finder) checks(a *App) {
 
 // crashes covers the time between two crashes. It names no node, because the app may move with each of them.
 func (f *finder) crashes(a *App) {
-	if a.State != AppRunning || a.Restarts == 0 {
-		return
-	}
-	t := trouble.Trouble{Kind: trouble.Restarted, App: a.Name, Advice: a.toSeeLogs()}
-	t.Text = fmt.Sprintf("%s runs, but has needed %s since it last ran well", a.Name, Counted(a.Restarts, "restart"))
+	t := trouble.Trouble{App: a.Name, Advice: a.toSeeLogs()}
+	restarts := fmt.Sprintf("%s runs, but has needed %s since it last ran well", a.Name, Counted(a.Restarts, "restart"))
 	cured := a.LastExit != nil && a.LastExit.FailedStart // the latest start has succeeded
-	if a.Restarts > 1 && !cured {
-		t.Kind = trouble.Crashing
-		t.Text += ": it keeps crashing"
+	switch {
+	case a.State != AppRunning:
+		return
+	case a.Restarts > 1 && !cured:
+		t.Kind, t.Text = trouble.Crashing, restarts+": it keeps crashing"
+	case a.CrashesRecur:
+		t.Kind, t.Text = trouble.CrashesRecur, fmt.Sprintf("%s runs, but keeps crashing every few minutes", a.Name)
+		t.Advice += ". If you have fixed the cause, run: regent reset " + string(a.Name)
+	case a.Restarts > 0:
+		t.Kind, t.Text = trouble.Restarted, restarts
+	default:
+		return
 	}
 	f.add(t)
 }

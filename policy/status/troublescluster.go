@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/regent/regent/internal/policy/fault"
 	"github.com/regent/regent/internal/policy/phrase"
 	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
@@ -122,13 +123,14 @@ func (f *finder) waits() {
 		f.add(trouble.Trouble{Kind: trouble.NodeWaits, Node: f.Node, Text: fmt.Sprintf("%s waits for %s", f.Node, what)})
 	}
 	explained := !q.OK && len(q.Down()) > 0 || q.Stall != nil // the store's own error would add nothing
-	for _, what := range f.Waiting {
-		if !explained || !strings.HasPrefix(what, WaitsForStore) {
+	for i, what := range f.Waiting {
+		forStore := i == len(f.Waiting)-1 && fault.OfWait(f.WaitFault, what) == fault.NoStore
+		if !explained || !forStore {
 			waitsFor(what)
 		}
 	}
 	for _, n := range except(f.WaitingFor, q.Down()) {
-		if !strings.Contains(strings.Join(f.Waiting, " "), string(n)) {
+		if !quotes(strings.Join(f.Waiting, " "), string(n)) {
 			waitsFor(string(n))
 		}
 	}

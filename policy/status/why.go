@@ -8,9 +8,9 @@ import (
 	"unicode"
 
 	"github.com/regent/regent/internal/policy/copying"
+	"github.com/regent/regent/internal/policy/fault"
 	"github.com/regent/regent/internal/policy/missed"
 	"github.com/regent/regent/internal/policy/phrase"
-	"github.com/regent/regent/internal/policy/stamp"
 	"github.com/regent/regent/internal/policy/standby"
 	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
@@ -101,7 +101,7 @@ func (d *Document) explainNode(a *App, c Candidate) WhyNode {
 		return WhyNode{Candidate: c, Text: "keeps it frozen"}
 	}
 	text := d.standingText(c)
-	if phrase.IsAboutUnmount(cmp.Or(c.Error, a.Error)) {
+	if cmp.Or(c.fault(), a.fault()).IsUnmount() {
 		text = strings.NewReplacer("the cleanup failed", "the unmount failed", "a failed cleanup", "a failed unmount").Replace(text)
 	}
 	if a.State == AppBackoff && c.Standing == StandingRuns {
@@ -317,17 +317,15 @@ var causeWords = map[Cause]wording{
 // StartsNowhere follows the name of an app in its error, if a failed cleanup blocks it on all nodes.
 const StartsNowhere = " starts nowhere (on_failure: block): "
 
-const localCopyWords = "waits until its local copy on "
-
-const unmountWords = "waits for an unmount on "
-
 // WaitsForUnmount is the error of an app whose disk has a RemarkForeignMount with this text.
-func WaitsForUnmount(n node.Name, text string) string { return unmountWords + string(n) + ": " + text }
+func WaitsForUnmount(n node.Name, text string) string {
+	return "waits for an unmount on " + string(n) + ": " + text
+}
 
 // WaitsForLocalCopy is the error of an app that has become distributed while it ran on a node. A local app needs no
 // lease, so this wait has no limit.
 func WaitsForLocalCopy(n node.Name) string {
-	return fmt.Sprintf(localCopyWords+"%s is certainly dead. If that machine is gone for good, run: regent forget %[1]s", n)
+	return fmt.Sprintf("waits until its local copy on %s is certainly dead. If that machine is gone for good, run: regent forget %[1]s", n)
 }
 
 // rule says why the app runs on its node or does not run, and which command changes that.
@@ -351,7 +349,7 @@ func (a *App) rule(d *Document) string {
 		return OneLine(a.orderRule(d))
 	case a.Cause == CauseNobody && len(drained) > 0:
 		return fmt.Sprintf("no node of the list can run %s now, and %s is drained. Run: regent undrain %[2]s", a.Name, drained[0])
-	case a.Cause == CauseNobody && strings.HasPrefix(a.Error, phrase.WaitsForData):
+	case a.Cause == CauseNobody && a.fault() == fault.NoData:
 		return OneLine(string(a.Name) + " " + a.Error)
 	case a.Cause == CauseHandOver && a.Next == "":
 		words = "a better node can run {app}, and asks for it soon. Other apps may have to finish their moves first"
@@ -359,9 +357,9 @@ func (a *App) rule(d *Document) string {
 		words += ". Start its regent run again. If you no longer need it, run: regent forget {app}"
 	case a.Cause == CauseStuck:
 		words += ": " + OneLine(a.Error)
-	case a.Cause == CauseProof && (strings.HasPrefix(a.Error, localCopyWords) || strings.HasPrefix(a.Error, unmountWords)), a.Cause == CauseAfter:
+	case a.Cause == CauseProof && (a.fault() == fault.LocalCopy || a.fault() == fault.ForeignMount), a.Cause == CauseAfter:
 		return OneLine(string(a.Name) + " " + a.Error)
-	case a.Cause == CauseCleanup && (strings.Contains(a.Error, StartsNowhere) || phrase.IsAboutUnmount(a.Error)):
+	case a.Cause == CauseCleanup && (a.fault().Blocks() || a.fault().IsUnmount()):
 		return OneLine(a.Error)
 	case a.Follows != "" && a.Cause == CauseTogether && a.State == AppWaiting && a.Error != "":
 		return OneLine(fmt.Sprintf("the job follows %s, and can't run on its node: %s", a.Follows, a.Error))
@@ -480,6 +478,8 @@ type Candidate struct {
 	Error    string    `json:"error,omitempty"`
 	Retry    bool      `json:"retry,omitempty"` // the app has failed there, but the node tries again as soon as the app is free
 
+	Fault fault.Fault `json:"fault,omitempty"` // the cause behind Error
+
 	LagMS      *int64 `json:"lag_ms,omitempty"`     // how far a standby's copy of the data is behind the owner's last stamp; nil: unknown
 	Incomplete bool   `json:"incomplete,omitempty"` // a move to that node would lose the latest writes on App.DataOn
 
@@ -493,22 +493,24 @@ type Candidate struct {
 	Command string `json:"command,omitempty"` // only while the candidates of a singleton have different commands; may be cut short
 }
 
+func (c Candidate) fault() fault.Fault { return fault.OfNode(c.Fault, c.Error) }
+
 // Sentence names the node and its standing.
 func (c Candidate) Sentence() string { return string(c.Node) + ": " + c.words() }
 
 // advice says what an operator can do about the standing, or returns "".
 func (c Candidate) advice() string {
 	switch {
-	case c.Standing == StandingNoData && strings.Contains(c.Error, stamp.UnwritableWords):
+	case c.Standing == StandingNoData && c.fault() == fault.Unwritable:
 		return "Let the user of that node write to the directory"
-	case c.Standing == StandingFailed && strings.Contains(c.Error, stamp.WrongDataWords):
+	case c.Standing == StandingFailed && c.fault() == fault.WrongData:
 		return "Put the data there, then run: regent reset {app}. To use what it has, run: regent accept {app} --on {node}"
 	}
 	return standingWords[c.Standing].command
 }
 
 func (c Candidate) words() string {
-	if c.Error == phrase.DataNotChecked || c.Standing == StandingFailed && strings.HasPrefix(c.Error, phrase.Untried) {
+	if c.fault() == fault.DataUnchecked || c.Standing == StandingFailed && c.fault() == fault.Untried {
 		return c.Error
 	}
 	words := cmp.Or(standingWords[c.Standing].text, string(c.Standing))

@@ -4,9 +4,8 @@ package accept
 import (
 	"fmt"
 	"slices"
-	"strings"
 
-	"github.com/regent/regent/internal/policy/phrase"
+	"github.com/regent/regent/internal/policy/fault"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
@@ -31,5 +30,5 @@ func WhyNot(a *status.App, n node.Name) string {
 // isBlocked reports whether a failed cleanup or unmount keeps the app from all nodes. The cause alone does not say so: an app
 // also has it if the failure bars only one node, and no other is able.
 func isBlocked(a *status.App) bool {
-	return a.Cause == status.CauseCleanup && (strings.Contains(a.Error, status.StartsNowhere) || strings.Contains(a.Error, phrase.MayStillBeMounted))
+	return a.Cause == status.CauseCleanup && fault.OfApp(a.Fault, a.Error).Blocks()
 }

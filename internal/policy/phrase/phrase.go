@@ -1,4 +1,4 @@
-// Package phrase has the words of the status that several packages write, or look for in an error.
+// Package phrase has the words of the status that several packages write.
 package phrase
 
 import (
@@ -40,12 +40,6 @@ func AfterFailedRehearsal(app policy.App, n node.Name) string {
 // MayStillBeMounted follows the name of an app in its error, if a failed unmount blocks it on all nodes.
 const MayStillBeMounted = " starts nowhere, because its disk may still be mounted: "
 
-// IsAboutUnmount reports whether a text quotes the error of an unmount. Such an error is stored as that of a cleanup, so only
-// its words tell the two apart.
-func IsAboutUnmount(text string) bool {
-	return strings.Contains(text, "can't unmount /") || strings.Contains(text, "the unmount of a disk hangs")
-}
-
 // WouldLose says what a start on an incomplete copy costs.
 func WouldLose(app policy.App, on, holder node.Name) string {
 	return fmt.Sprintf("%s has only an incomplete copy of the data, so %s would lose its latest writes on %s", on, app, holder)
@@ -76,4 +70,9 @@ func ToStartNodes(nodes ...node.Name) string {
 	}
 	slices.Sort(hosts)
 	return fmt.Sprintf("start %s. On machine %s, run: systemctl start regent", strings.Join(names, ", "), strings.Join(slices.Compact(hosts), ", "))
+}
+
+// NotCompared is the note of an apply about a node that does not answer.
+func NotCompared(n node.Name) string {
+	return fmt.Sprintf("%s does not answer, so its files were not compared. Copy the file there. When the node is back, run: regent apply", n)
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/regent/regent/internal/policy/stamp"
+	"github.com/regent/regent/internal/policy/fault"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -125,7 +125,7 @@ func WhySkip(a *status.App, r Request) string {
 		return fmt.Sprintf("it is drained. To try it all the same, run: regent rehearse %s --on %s --drained", a.Name, r.On)
 	case !c.Standing.Unable(), c.Standing == status.StandingDrained:
 		return ""
-	case c.Standing == status.StandingFailed && !strings.Contains(c.Error, stamp.WrongDataWords):
+	case c.Standing == status.StandingFailed && fault.OfNode(c.Fault, c.Error) != fault.WrongData:
 		return ""
 	}
 	return status.OneLine(strings.TrimPrefix(c.Sentence(), string(r.On)+": "))

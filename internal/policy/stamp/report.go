@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/regent/regent/internal/policy/copying"
+	"github.com/regent/regent/internal/policy/fault"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 )
@@ -15,6 +16,7 @@ import (
 type Report struct {
 	State   State           `json:"state"`
 	Problem string          `json:"problem,omitempty"` // only with Unfit
+	Fault   fault.Fault     `json:"fault,omitempty"`   // the cause behind Problem
 	IsCopy  bool            `json:"copy,omitempty"`    // all directories are the recorded data or copies of it, so Lag is known
 	Lag     policy.Duration `json:"lag,omitempty"`
 	Since   policy.Epoch    `json:"since,omitempty"` // the highest in the stamps, and with Fit also in the record
@@ -59,8 +61,8 @@ func Judge(r Record, self node.Name, found []Found) Report {
 			report.IsCopy = false
 			continue
 		}
-		if why := r.refusal(self, f); why != "" && report.State == Fit {
-			report.State, report.Problem = Unfit, why
+		if err := r.refusal(self, f); err != nil && report.State == Fit {
+			report.State, report.Problem, report.Fault = Unfit, err.Error(), fault.Of(err)
 		}
 		lag, isCopy := r.lag(f)
 		report.IsCopy, report.Lag = report.IsCopy && isCopy, max(report.Lag, policy.Duration(lag))

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/regent/regent/internal/policy/fault"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 )
@@ -65,32 +66,32 @@ func (r Record) lag(f Found) (lag time.Duration, ok bool) {
 	return time.Duration(max(last.Age-f.Stamp.Age, 0)), true
 }
 
-// These words are part of a refusal. The advice for the operator depends on them.
+// These words are part of a refusal. The commands and nodes of version 0.4.0 look for them.
 const (
 	UnwritableWords = "can't write a stamp into"
 	WrongDataWords  = "The current data was last on"
 )
 
-// refusal returns why the app must not start on a directory, or "".
-func (r Record) refusal(self node.Name, f Found) string {
+// refusal returns why the app must not start on a directory, or nil.
+func (r Record) refusal(self node.Name, f Found) error {
 	last, known := r.Dirs[f.Name]
 	switch {
 	case f.Unreadable != "" && (known || !f.Mount):
-		return fmt.Sprintf("can't read %s: %s", f.Name, f.Unreadable)
+		return fmt.Errorf("can't read %s: %s", f.Name, f.Unreadable)
 	case f.Unwritable != "" && NeedsStamp(r, self, f):
-		return fmt.Sprintf(UnwritableWords+" %s: %s", f.Name, f.Unwritable)
+		return fault.Unwritable.Mark(fmt.Errorf(UnwritableWords+" %s: %s", f.Name, f.Unwritable))
 	case r.Accepted == self:
-		return ""
+		return nil
 	case r.Accepted != "":
-		return fmt.Sprintf("an operator has accepted the data of %s, so the next start is there", r.Accepted)
+		return fmt.Errorf("an operator has accepted the data of %s, so the next start is there", r.Accepted)
 	}
 	if flaw := r.flaw(f); known && flaw != "" {
-		return fmt.Sprintf("%s %s. "+WrongDataWords+" %s", f.Name, flaw, last.Node)
+		return fault.WrongData.Mark(fmt.Errorf("%s %s. "+WrongDataWords+" %s", f.Name, flaw, last.Node))
 	}
 	if owner := cmp.Or(last.Node, f.Stamp.Node); f.hasLostItsFiles() && (owner != self || f.Stamp.Node != self) {
-		return fmt.Sprintf("%s has lost its files, and has only the stamp. "+WrongDataWords+" %s", f.Name, owner)
+		return fault.WrongData.Mark(fmt.Errorf("%s has lost its files, and has only the stamp. "+WrongDataWords+" %s", f.Name, owner))
 	}
-	return ""
+	return nil
 }
 
 // hasLostItsFiles reports whether a copy was emptied after its stamp. On the last owner, and on a mount, the app may have done that.
@@ -157,11 +158,11 @@ func Begin(r Record, s Start, found []Found) (entries []Entry, _ error) {
 	r, found = AsSeen(r, found)
 	number := max(s.Epoch, min(s.Above, policy.EpochMax/4)+1, min(r.Reserved, policy.EpochMax/2)+1)
 	for _, f := range found {
-		if why := r.refusal(s.Node, f); why != "" {
-			return nil, errors.New(why)
+		if err := r.refusal(s.Node, f); err != nil {
+			return nil, err
 		}
 		if r.Accepted == "" && r.isIncomplete(s.Node, f) && r.holder(f) != s.GivenUp {
-			return nil, fmt.Errorf("%s is an incomplete copy. "+WrongDataWords+" %s", f.Name, r.holder(f))
+			return nil, fault.WrongData.Mark(fmt.Errorf("%s is an incomplete copy. "+WrongDataWords+" %s", f.Name, r.holder(f)))
 		}
 		number = max(number, r.Dirs[f.Name].Start+1, f.Stamp.Start+1)
 	}

@@ -33,6 +33,7 @@ const (
 	SingletonFailed Kind = "singleton_failed"
 	Required        Kind = "required"
 	Crashing        Kind = "crashing"
+	CrashesRecur    Kind = "crashes_recur"
 	Restarted       Kind = "restarted"
 	Unhealthy       Kind = "unhealthy"
 	OwnerIneligible Kind = "owner_not_eligible"
@@ -130,6 +131,7 @@ var Table = []Row{
 	{Kind: SingletonFailed, Level: Down, Fails: true, Alert: "RegentSingletonFailed", Meaning: "the last run under `regent run` has failed"},
 	{Kind: Required, Level: Down, Fails: true, Alert: NoAlert, Meaning: "a name that you gave to `regent status --check` runs nowhere; only that command reports it"},
 	{Kind: Crashing, Level: Degraded, Alert: "RegentAppCrashes", Meaning: "an app runs, but has crashed at least twice since it last ran well"},
+	{Kind: CrashesRecur, Level: Degraded, Meaning: "an app runs well for a while, but has crashed three times on one node, at most 15 minutes apart"},
 	{Kind: Restarted, Level: Notice, Meaning: "an app runs, but has had one crash, or failed starts, since it last ran well"},
 	{Kind: Unhealthy, Level: Degraded, Meaning: "the last health check of an app has failed"},
 	{Kind: OwnerIneligible, Level: Degraded, Alert: "RegentOwnerNotEligible", Meaning: "the node that runs an app fails the check `eligible`"},

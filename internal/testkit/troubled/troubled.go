@@ -105,6 +105,7 @@ var examples = map[trouble.Kind]func(cluster){
 	trouble.LeaseEnds:       cluster.loseQuorum,
 	trouble.Unreachable:     func(c cluster) { c.web.Unreachable = []standby.Port{{Error: "timeout"}} },
 	trouble.Crashing:        func(c cluster) { c.web.Restarts = 2 },
+	trouble.CrashesRecur:    func(c cluster) { c.web.CrashesRecur = true },
 	trouble.Restarted:       func(c cluster) { c.web.Restarts = 1 },
 	trouble.Unhealthy:       func(c cluster) { c.web.Check = "health check failed" },
 	trouble.OwnerIneligible: func(c cluster) { c.web.Ineligible = "no dongle" },

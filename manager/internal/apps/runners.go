@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/regent/regent/internal/policy/fault"
 	"github.com/regent/regent/manager/agent"
 	"github.com/regent/regent/manager/internal/copies"
 	"github.com/regent/regent/manager/internal/floatingip"
@@ -132,7 +133,7 @@ type Runners struct {
 	units   map[string]keeper // see keepUnits
 
 	cleanups      map[policy.App]run.Cleanup
-	cleanupErrors map[policy.App]string // cleanups that failed before this node process started
+	cleanupErrors map[policy.App]error // cleanups that failed before this node process started
 
 	suspects     suspects
 	sums         workload.FileSums
@@ -166,7 +167,9 @@ func (a *Runners) First() ([]machine.AppConfig, agent.Definitions) {
 func (a *Runners) describe() ([]machine.AppConfig, agent.Definitions) {
 	configs := a.defs.Configs()
 	for i, c := range configs {
-		configs[i].CleanupError = a.cleanupErrors[c.App]
+		if err := a.cleanupErrors[c.App]; err != nil {
+			configs[i].CleanupError, configs[i].CleanupFault = err.Error(), fault.Of(err)
+		}
 	}
 	return configs, agent.Definitions{Config: a.defs.Config, Runners: a.runners, Cleanups: a.cleanups}
 }
@@ -179,7 +182,7 @@ func (a *Runners) makeRunners() {
 		Owner: a.Owner, Guard: a.Guard, Pool: a.pool, Logins: a.Logins, Logs: a.Logs, Handovers: a.Handovers, Stamps: a.Stamps, Copies: a.Copies,
 		Deadline: a.Deadline, Abort: a.Abort, Remark: a.Remark, Log: a.Log, Files: a.Dirs.files, OtherFiles: a.Dirs.otherFiles,
 	}
-	a.runners, a.cleanups, a.cleanupErrors = maps.Clone(a.runners), maps.Clone(a.cleanups), map[policy.App]string{}
+	a.runners, a.cleanups, a.cleanupErrors = maps.Clone(a.runners), maps.Clone(a.cleanups), map[policy.App]error{}
 	for _, app := range a.defs.All() {
 		if w := workload.Of(a.definition(a.defs.Config, app)); w.Defined() {
 			b := w.Build(host, a.cleanups[app.Name])

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/regent/regent/internal/policy/phrase"
+	"github.com/regent/regent/internal/policy/fault"
 	"github.com/regent/regent/policy/config"
 )
 
@@ -68,7 +68,7 @@ func TestAStandbyDoesNotOpenADRBD(t *testing.T) {
 }
 
 func TestTheStatusKnowsAnUnmountThatHangs(t *testing.T) {
-	if !phrase.IsAboutUnmount(errHangs.Error()) {
+	if fault.Of(errHangs) != fault.Unmount {
 		t.Errorf("%q counts as the error of a cleanup", errHangs)
 	}
 }

@@ -298,7 +298,7 @@ func (h *helper) unmountAll() {
 		if err := h.unmount(d); err != nil {
 			d.shutDown() // nobody watches the deadline after this process
 			h.record.Volumes = slices.Insert(h.record.Volumes, 0, d.volume)
-			h.record.Failure = fmt.Sprintf("can't unmount %s: %v", d.Path, err) // see phrase.IsAboutUnmount
+			h.record.Failure = fmt.Sprintf("can't unmount %s: %v", d.Path, err)
 		}
 	}
 	if len(h.record.Volumes) > 0 {

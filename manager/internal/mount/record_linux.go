@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/policy/fault"
 	"github.com/regent/regent/policy"
 )
 
@@ -92,12 +93,12 @@ func Holds(file string) bool {
 	return slices.ContainsFunc(heldVolumes(), func(v volume) bool { return v.Contains(file) })
 }
 
-var errHangs = errors.New("the mount or the unmount of a disk hangs (see dmesg)")
+var errHangs = fault.Unmount.Mark(errors.New("the mount or the unmount of a disk hangs (see dmesg)"))
 
 // leftover returns an error while the record exists.
 func leftover(path string) error {
 	if r, exists := readRecord(path); exists {
-		return errors.New(cmp.Or(r.Failure, errHangs.Error()))
+		return fault.Unmount.Mark(errors.New(cmp.Or(r.Failure, errHangs.Error())))
 	}
 	return nil
 }

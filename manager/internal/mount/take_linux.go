@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/policy/fault"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy/config"
@@ -219,7 +220,7 @@ func (d Disks) awaitUnmount(c *child) error {
 		return errHangs
 	case <-c.ended:
 		if r, _ := readRecord(d.record().path()); r.Failure != "" {
-			return errors.New(r.Failure)
+			return fault.Unmount.Mark(errors.New(r.Failure))
 		}
 		return d.Retry() // the helper may have been killed
 	}

@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/policy/fault"
 	"github.com/regent/regent/internal/policy/stamp"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/run"
@@ -79,12 +79,13 @@ func interval(dirs []Dir) time.Duration {
 type refusal struct{ error }
 
 func (refusal) Is(target error) bool { return target == stamp.ErrRefused }
+func (r refusal) Unwrap() error      { return r.error }
 
 // Take judges and stamps the directories before a start, and stamps them again until release is called.
 // The caller must call release, if there is one, also after an error.
 func (st *Stamper) Take(i *run.Instance, s run.Start, dirs []Dir) (release func() error, _ error) {
 	if why := st.WhyNotUnnamed(s.App, len(dirs)); why != "" && s.Session != "" && !slices.ContainsFunc(dirs, func(d Dir) bool { return !d.Mount }) {
-		return nil, refusal{errors.New(why)}
+		return nil, refusal{fault.WrongData.Mark(errors.New(why))}
 	}
 	if len(dirs) == 0 {
 		st.forget(s)
@@ -187,7 +188,7 @@ func (st *Stamper) CheckChange(ctx context.Context, app policy.App, dirs []Dir) 
 	report := st.Look(ctx, stored.Record, dirs)
 	if report.State != stamp.Unfit {
 		return nil
-	} else if !strings.Contains(report.Problem, stamp.WrongDataWords) {
+	} else if report.Fault != fault.WrongData {
 		return errors.New(report.Problem)
 	}
 	return fmt.Errorf("%s. If the new directory replaces another one, put the app's data and the file %s%s there first", report.Problem, filePrefix, app)

@@ -87,15 +87,19 @@ func (c withUnmount) Retry() (err error) {
 }
 
 // buildCleanup is newCleanup, with the unmount. A disk that has left the configuration may still be mounted.
-func (s *site) buildCleanup(earlier run.Cleanup) (_ run.Cleanup, failure string) {
+func (s *site) buildCleanup(earlier run.Cleanup) (_ run.Cleanup, failure error) {
 	c, needed := earlier.(withUnmount)
 	if !needed {
 		c.command = earlier
 	}
 	c.disks = disks{s.def}.on(s.Host)
-	c.command, failure = newCleanup(s.def.offDisks(), c.command, s.Guard.Groups.Path(), s.cleanupOutput)
+	var why string
+	c.command, why = newCleanup(s.def.offDisks(), c.command, s.Guard.Groups.Path(), s.cleanupOutput)
+	if why != "" {
+		failure = errors.New(why)
+	}
 	if err := c.disks.Leftover(); err != nil && !needed {
-		return c, cmp.Or(failure, err.Error())
+		return c, cmp.Or(failure, err)
 	}
 	if needed || len(s.def.Mounts) > 0 {
 		return c, failure

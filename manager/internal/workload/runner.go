@@ -42,7 +42,7 @@ type Host struct {
 type Built struct {
 	Runner       run.Runner
 	Cleanup      run.Cleanup // may be nil
-	CleanupError string      // of a cleanup that failed before this node process started
+	CleanupError error       // of a cleanup that failed before this node process started
 }
 
 // Build makes the runner of a defined app. After a reload, earlier is the Cleanup that the app had before.

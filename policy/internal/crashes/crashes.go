@@ -19,6 +19,7 @@ type State struct {
 	upSince   clock.Instant   // see Healthy; 0: the app is not
 	unhealthy int             // how many of the latest crashes in a row were failed health checks
 
+	series  series
 	summary Summary
 }
 
@@ -28,6 +29,7 @@ type Summary struct {
 	LastRun  uint64 // the number of the instance that Last describes
 	Down     bool   // no instance has started here since, and no start or stop command has come
 	Restarts int
+	Recurs   bool // see Crashed
 }
 
 const (
@@ -81,6 +83,38 @@ func (s *State) ClaimedAfterStart() { s.ends = nil }
 func (s *State) Exited(run uint64, how status.Exit) {
 	s.summary.Last, s.summary.LastRun, s.summary.Down, s.upSince = how, run, true, 0
 }
+
+// series is a row of crashes with at most seriesGapMax between two of them.
+type series struct {
+	length     int
+	last, ends clock.Instant
+}
+
+const (
+	seriesMin    = 3
+	seriesGapMax = 15 * time.Minute
+)
+
+// Crashed notes the crash of an instance that has run. An app may run for long enough to be forgiven each time. Its crashes
+// then count as recurring, from the third one of a series until SeriesEnds.
+func (s *State) Crashed(now clock.Instant) {
+	gap := now.Sub(s.series.last)
+	if gap > seriesGapMax {
+		s.series.length = 0
+	}
+	s.series.length++
+	s.series.last = now
+	if s.series.length >= seriesMin && gap >= healthyMin {
+		s.summary.Recurs = true
+		s.series.ends = max(s.series.ends, now.Add(2*gap))
+	}
+}
+
+// SeriesEnds returns when the next crash of a series is long overdue.
+func (s *State) SeriesEnds() clock.Instant { return s.series.ends }
+
+// EndSeries is called when SeriesEnds has passed.
+func (s *State) EndSeries() { s.summary.Recurs = false }
 
 // Starting is called for each new instance. After Exited, that counts as a restart.
 func (s *State) Starting() {

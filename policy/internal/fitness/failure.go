@@ -4,15 +4,17 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/regent/regent/internal/policy/fault"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/internal/clock"
 )
 
 // Failure describes a failed start or a crash loop. In a group, the State of the head holds it for all members.
 type Failure struct {
-	App  policy.App // the member that has failed
-	Kind Kind
-	Why  string // only for display
+	App   policy.App // the member that has failed
+	Kind  Kind
+	Why   string      // only for display
+	Fault fault.Fault // of a failed start
 
 	Curable bool          // a problem has caused it, and Examined learns when that is gone
 	Untried bool          // the node has only found a problem
@@ -58,6 +60,19 @@ func (s *State) IsUntried() bool { return s.Failed() && s.failure.Untried }
 
 // WhyFailed returns the reason for the mark, or "".
 func (s *State) WhyFailed() string { return s.failure.Why }
+
+// Fault returns the cause behind WhyFailed.
+func (s *State) Fault() fault.Fault {
+	switch {
+	case !s.Failed():
+		return ""
+	case s.IsUntried():
+		return fault.Untried
+	case s.FailedBy(CrashLoop):
+		return fault.CrashLoop
+	}
+	return cmp.Or(s.failure.Fault, fault.Other)
+}
 
 // What sets the mark?
 

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/policy/fault"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/internal/clock"
 	"github.com/regent/regent/policy/status"
@@ -148,11 +149,11 @@ func TestOnlyASuccessEndsAFailedCleanup(t *testing.T) {
 		want Cleanup
 		why  string
 	}{
-		{"nothing to inherit", func() { s.InheritCleanup("") }, Clean, ""},
+		{"nothing to inherit", func() { s.InheritCleanup("", fault.Other) }, Clean, ""},
 		{"nothing to retry", func() { s.RetryCleanup() }, Clean, ""},
-		{"a boot", func() { s.InheritCleanup("old") }, Inherited, "old"},
-		{"a failure", func() { s.CleanupFailed("busy") }, Unclean, "busy"},
-		{"a reload", func() { s.InheritCleanup("old") }, Unclean, "busy"},
+		{"a boot", func() { s.InheritCleanup("old", fault.Other) }, Inherited, "old"},
+		{"a failure", func() { s.CleanupFailed("busy", fault.Other) }, Unclean, "busy"},
+		{"a reload", func() { s.InheritCleanup("old", fault.Other) }, Unclean, "busy"},
 		{"a reset", s.Reset, Unclean, "busy"},
 		{"a retry", func() { s.RetryCleanup() }, Recleaning, "busy"},
 		{"a success", s.CleanedUp, Clean, ""},

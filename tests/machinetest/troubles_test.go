@@ -1,0 +1,44 @@
+package machinetest
+
+import (
+	"testing"
+	"time"
+
+	"github.com/regent/regent/internal/policy/fault"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/status"
+)
+
+func TestAnAppThatKeepsCrashingIsNeverWell(t *testing.T) {
+	t.Parallel()
+	for _, every := range []time.Duration{4 * time.Second, 70 * time.Second} {
+		c := threeNodes(t, policy.Restart{Max: 3, Within: time.Second, Backoff: 100 * time.Millisecond}, "n1", "n2", "n3")
+		isWell := func() bool { return c.node("n3").document().Check().Level == status.AllWell }
+		for crash := 1; crash <= 4; crash++ {
+			c.node("n1").crash("", false)
+			for range every / time.Second {
+				c.run(time.Second)
+				if crash == 1 && !isWell() || crash >= 3 && isWell() {
+					t.Fatalf("every %v, after crash %d: %+v", every, crash, c.node("n3").document().Check())
+				}
+			}
+		}
+		c.run(75 * time.Second)
+		if left := c.node("n3").document().Troubles(); len(left) > 0 {
+			t.Errorf("every %v, long after the last crash: %+v", every, left)
+		}
+	}
+}
+
+func TestTheFaultOfACleanupDoesNotDependOnItsWords(t *testing.T) {
+	t.Parallel()
+	for want, text := range map[fault.Fault]string{fault.Unmount: "busy", fault.Other: "the script says: can't unmount /srv"} {
+		c := threeNodes(t, policy.Restart{}, "n1", "n2", "n3")
+		n1 := c.node("n1")
+		n1.step(machine.CleanupFailed{Run: n1.runOf("myapp"), Error: text, Fault: want})
+		n1.crash("", false)
+		c.run(5 * time.Second)
+		c.allSay(t, string(want), func(a status.App) bool { return a.Fault == want && a.Candidate("n1@h").Fault == want })
+	}
+}

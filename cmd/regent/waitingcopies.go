@@ -14,7 +14,7 @@ func awaitedCopies(apps ...status.App) string {
 	var all []string
 	for _, a := range apps {
 		for _, c := range a.Candidates {
-			if a.CopyRound.ID == 0 || !c.Copy.Running {
+			if a.CopyRound.ID == 0 || !c.Copy.Running || a.Next != "" && c.Node != a.Next {
 				continue
 			}
 			format := "a copy of the data of %s to %s (%d %%), while the app runs on"

@@ -26,7 +26,7 @@ func (p *planner) refuseLosses() {
 			if heir := n.Heirs[a.Name]; heir != "" && slices.ContainsFunc(a.Candidates, mayLack) {
 				step := "copy its data to all standbys"
 				if p.doc.Copier(a) == phrase.ByRegent {
-					step = "wait until all standbys have its last copy"
+					step = "wait until regent status calls its copy complete on all standbys"
 				}
 				p.refuse("keep the name. Or stop "+string(a.Name)+", "+step+", and run the command again while they are up",
 					"%s could lose data: as a new app, it would not know which node has the latest data of %s", heir, a.Name)

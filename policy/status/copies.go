@@ -13,11 +13,11 @@ import (
 
 // Words and forecasts about the copies that regent makes for the key "copy_every".
 
-// AddCopyAges sets Candidate.CopyAgeMS. Copies don't age while the app runs nowhere, and all of them are complete.
+// AddCopyAges sets Candidate.CopyAgeMS.
 func (d *Document) AddCopyAges(now policy.Time) {
 	for i := range d.Apps {
 		a := &d.Apps[i]
-		if !a.isCopied() || a.Node == "" && a.DataOn == "" {
+		if !a.isCopied() || a.copiesAreComplete() {
 			continue
 		}
 		a.Candidates = slices.Clone(a.Candidates)
@@ -33,6 +33,9 @@ func (d *Document) AddCopyAges(now policy.Time) {
 func (c Candidate) hasCopyKey() bool { return c.Copy.Every > 0 }
 
 func (a *App) isCopied() bool { return slices.ContainsFunc(a.Candidates, Candidate.hasCopyKey) }
+
+// copiesAreComplete reports whether the app writes nothing, and no copy lacks a write. Such copies don't age, and their databases are closed.
+func (a *App) copiesAreComplete() bool { return a.DataOn == "" && (a.Node == "" || a.isBetweenRuns()) }
 
 // copiedWith returns the apps of a's group whose data regent copies.
 func (d *Document) copiedWith(a *App) (copied []*App) {
@@ -85,6 +88,10 @@ func (a *App) copyLines() (lines []string) {
 				"To try at once, run: regent takeover %s --to %[1]s", c.Node, a.Name))
 		}
 	}
+	complete := a.nodesWhere(func(c Candidate) bool { return c.Copy.Made != 0 && c.Standing != StandingNoData })
+	if a.copiesAreComplete() && len(complete) > 0 {
+		lines = append(lines, "the copy of its data is complete on "+Join(complete, ", "))
+	}
 	if len(ages) > 0 {
 		lines = append(lines, Join(ages, ", "))
 	}
@@ -112,7 +119,7 @@ func (a *App) adviceWithCopies(c Candidate) string {
 // heldDatabase returns the kind of the database that keeps a group from failing over to node n, or "".
 func (d *Document) heldDatabase(a *App, n node.Name) string {
 	for _, member := range d.copiedWith(a) {
-		if r := member.Candidate(n).Copy; r.Waits && r.Database.Kind != "" {
+		if r := member.Candidate(n).Copy; r.Waits && r.Database.Kind != "" && !member.copiesAreComplete() {
 			return r.Database.Kind
 		}
 	}
@@ -129,6 +136,9 @@ func (d *Document) copyAgeMS(a *App, n node.Name) (age int64) {
 
 // withOlderCopies returns the standbys that would leave a failover to one with a newer copy.
 func (d *Document) withOlderCopies(a *App, without []node.Name) []node.Name {
+	if a.copiesAreComplete() {
+		return nil
+	}
 	made := map[node.Name]policy.Time{} // the nodes also compare sums
 	var newest policy.Time
 	ready := except(a.nodesWhere(Candidate.isReady), without)

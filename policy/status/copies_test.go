@@ -99,3 +99,17 @@ func TestADatabaseHoldsTheFailoverOfItsGroupButNoMove(t *testing.T) {
 		t.Errorf("got %+v", p)
 	}
 }
+
+func TestAJobBetweenItsRunsFailsOverWithoutALoss(t *testing.T) {
+	d, job, b := copiedCluster()
+	job.Job, job.DataOn = &Job{}, ""
+	b.Copy.Waits, b.Copy.Database.Kind = true, "SQLite"
+	b.CopyAgeMS, job.Candidates[2].CopyAgeMS = 0, 0
+	d.AddCopyAges(b.Copy.Made.Add(time.Hour))
+	if f := d.Forecast("a@h")[0]; f.Then != "b@h" || f.LagMS != 0 {
+		t.Errorf("got %+v", f)
+	}
+	if got := Join(job.Asides(), "; "); got != "the copy of its data is complete on b@h, c@h" {
+		t.Errorf("got %q", got)
+	}
+}

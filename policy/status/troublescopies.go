@@ -53,7 +53,7 @@ func (d *Document) copyTrouble(a *App, c Candidate) (t trouble.Trouble) {
 		if r.Running {
 			t.Text += ": " + progressWords(r)
 		}
-		t.Advice = "The copy is under way. " + toWatch
+		t.Advice = "regent makes that copy by itself. " + toWatch
 	case c.hasCopyKey() && a.State == AppRunning && a.CopyRound.ID == 0 && c.Lag() > 2*d.longestInterval(a)+overdueSlack:
 		t.Kind, t.Text = trouble.CopyOverdue, fmt.Sprintf("the copy on %s is %s, but copy_every is %v", c.Node, phrase.Behind(c.Lag()), every)
 		t.Advice = "Check the disks and the network, or raise copy_bandwidth or copy_every"

@@ -6,7 +6,7 @@ apps:
   redis:
     # The nodes are equal, so redis does not move back when a node returns.
     nodes: [[node1@h1, node2@h2, node3@h3]]
-    # All nodes must see the same directory here. regent does not copy data.
+    # All nodes must see the same directory here. For other ways, see docs/data.md.
     dir: redis-data
     command: [redis-server, --bind, 127.0.0.1, --port, "6390",
       --appendonly, "yes", --appendfsync, always, # a write is on the disk before redis confirms it

@@ -62,7 +62,7 @@ func (c *client) accept(ctx context.Context, r service.Request, on node.Name, ye
 	case !doc.FindNode(on).State.Alive():
 		return failure("accept", "%s is not up", on).withHint("start regent there")
 	}
-	if err := printf(c.command, "%s", lossText(a, on, doc.Copier(a))); err != nil {
+	if err := printf(c.command, "%s", lossText(doc, a, on)); err != nil {
 		return err
 	}
 	if !yes {
@@ -84,19 +84,23 @@ func (c *client) accept(ctx context.Context, r service.Request, on node.Name, ye
 }
 
 // lossText says what is known of a node's data, and what its acceptance may cost.
-func lossText(a *status.App, on node.Name, by phrase.Copier) (text string) {
+func lossText(doc *status.Document, a *status.App, on node.Name) (text string) {
 	c := a.Candidates[max(slices.IndexFunc(a.Candidates, func(c status.Candidate) bool { return c.Node == on }), 0)]
 	if c.Standing == status.StandingNoData || c.Standing == status.StandingIncomplete || c.Standing == status.StandingFailed {
 		text = oneLine(c.Sentence()) + ".\n"
 	}
-	if db := c.Copy.Database.Kind; db != "" && c.Incomplete {
-		text += oneLine(fmt.Sprintf("%s: %s", on, phrase.MayNotOpen(db))) + ".\n"
+	for _, member := range doc.Apps {
+		db := member.Candidate(on).Copy.Database.Kind
+		inGroup := member.Name == a.Name || slices.Contains(a.Together, member.Name)
+		if inGroup && db != "" && c.Incomplete {
+			text += oneLine(fmt.Sprintf("%s: %s", member.Name, phrase.MayNotOpen(db))) + ".\n"
+		}
 	}
 	lost := "Whatever the app has written that is not in this data"
 	if c.Lag() > 0 {
 		lost += fmt.Sprintf(" (it is %s)", phrase.Behind(c.Lag()))
 	}
-	if by == phrase.ByRegent {
+	if doc.Copier(a) == phrase.ByRegent {
 		return text + fmt.Sprintf("%s would start on the data that %s has. %s will be missing.\nThe other nodes then get a copy of this data, and set aside the files that it would destroy.\n", a.Name, on, lost)
 	}
 	return text + fmt.Sprintf("%s would start on the data that %s has. %s will be lost\nas soon as the other copies are overwritten. If another machine has newer data, save that first.\n", a.Name, on, lost)

@@ -134,6 +134,18 @@ func (d *Document) copyAgeMS(a *App, n node.Name) (age int64) {
 	return age
 }
 
+// copyToOffer is like bestIncomplete, but prefers the newest copy while the app waits for its data.
+func (d *Document) copyToOffer(a *App) node.Name {
+	best := a.bestIncomplete()
+	for _, c := range a.Candidates {
+		age := d.copyAgeMS(a, c.Node)
+		if c.Standing == StandingIncomplete && age > 0 && age < d.copyAgeMS(a, best) {
+			best = c.Node
+		}
+	}
+	return best
+}
+
 // withOlderCopies returns the standbys that would leave a failover to one with a newer copy.
 func (d *Document) withOlderCopies(a *App, without []node.Name) []node.Name {
 	if a.copiesAreComplete() {

@@ -113,3 +113,13 @@ func TestAJobBetweenItsRunsFailsOverWithoutALoss(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+func TestAWaitingDatabaseIsOfferedTheNewestCopy(t *testing.T) {
+	d, web, b := copiedCluster()
+	web.State, web.Cause, web.Node = AppWaiting, CauseAwaitsData, ""
+	web.Candidates[0].Standing, b.Standing, web.Candidates[2].Standing = StandingAbsent, StandingIncomplete, StandingIncomplete
+	b.Copy.Waits, b.Copy.Database.Kind = true, "SQLite"
+	if rule := d.Explain(web).Rule; !strings.HasSuffix(rule, "may not open. To accept the loss, run: regent accept web --on c@h") {
+		t.Error(rule)
+	}
+}

@@ -386,7 +386,7 @@ func (a *App) rule(d *Document) string {
 	return strings.NewReplacer(
 		"{app}", string(a.Name),
 		"{holder}", string(a.DataOn),
-		"{copy}", string(a.bestIncomplete()),
+		"{copy}", string(d.copyToOffer(a)),
 		"{owner}", string(a.Node),
 		"{next}", cmp.Or(string(a.Next), "another node"),
 		"{awaited}", cmp.Or(string(a.WaitingFor), "another node"),

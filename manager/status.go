@@ -115,8 +115,8 @@ func (r *reporter) status(ctx context.Context) status.Document {
 		doc.AddStandbys(b.WatchedStandby)
 		doc.Singletons = candidate.Describe(b.WatchedSingletons(), policy.TimeOf(time.Now()))
 	}
-	doc.AddCopyAges(policy.TimeOf(time.Now()))
 	doc.AddJobs(st.Specs, recordOf, policy.TimeOf(time.Now()))
+	doc.AddCopyAges(policy.TimeOf(time.Now()))
 	return doc
 }
 

@@ -13,7 +13,7 @@ import (
 
 // Words and forecasts about the copies that regent makes for the key "copy_every".
 
-// AddCopyAges sets Candidate.CopyAgeMS.
+// AddCopyAges sets Candidate.CopyAgeMS. Call it after AddJobs.
 func (d *Document) AddCopyAges(now policy.Time) {
 	for i := range d.Apps {
 		a := &d.Apps[i]

@@ -115,18 +115,20 @@ func (l *lead) run(ctx context.Context) (astray string) {
 	asking, stopAsking := context.WithCancel(l.life)
 	defer stopAsking()
 	var refusal error
-	began := time.Now()
+	gapBegan := l.watchGap()
 	answered := async.Go(func() {
 		refusal = l.Client.Do(asking, out.To, l.step(rehearsal.Request{Step: rehearsal.Start, Drained: l.request.Drained}), nil)
 	})
 	l.await(l.life, 0, func(d *status.Document) bool { return async.Closed(answered) || out.State(d) != rehearsal.Waiting })
+	began := gapBegan()
 	if async.Closed(answered) && refusal != nil && !l.await(l.life, newsMax, func(d *status.Document) bool { return !l.isUnmoved(d) }) {
 		l.row.Cause = "it has not taken the app: " + reasonOf(refusal)
 		return ""
 	}
 	result := l.try(ctx, out, before, began)
-	left := time.Now()
+	gapBegan = l.watchGap()
 	astray = l.takeBack(out)
+	left := gapBegan()
 	if l.row.Result == rehearsal.Passed {
 		l.row.ReturnMS = time.Since(left).Milliseconds()
 	} else if astray == "" {
@@ -134,6 +136,29 @@ func (l *lead) run(ctx context.Context) (astray string) {
 	}
 	l.conclude(out, result)
 	return astray
+}
+
+// watchGap is called before a move. The result tells when the app has stopped serving: now, unless it runs on during a copy.
+func (l *lead) watchGap() (began func() time.Time) {
+	served := time.Now()
+	stop := async.Start(l.life, func(ctx context.Context) {
+		for async.Sleep(ctx, lookEvery) {
+			if runsDuringCopy(l.view(), l.group) {
+				served = time.Now()
+			}
+		}
+	})
+	return func() time.Time {
+		stop()
+		return served
+	}
+}
+
+func runsDuringCopy(d *status.Document, group []policy.App) bool {
+	return !slices.ContainsFunc(group, func(name policy.App) bool {
+		a := d.FindApp(name)
+		return a == nil || a.State != status.AppRunning || a.CopyRound.ID == 0
+	})
 }
 
 // isUnmoved reports whether the app still runs here as before, and no node has asked for it.

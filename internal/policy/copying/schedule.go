@@ -16,6 +16,7 @@ type Source struct {
 	Final  policy.Epoch
 	Round  Round
 	Every  time.Duration
+	Unfit  bool // the app could not start on what this node has
 }
 
 const (
@@ -55,6 +56,8 @@ func (s *Schedule) DueAt(next Source) time.Duration {
 		return Never
 	case next.Final != 0 && next.Final != s.source.Final && next.Round.ID == 0 && s.failure == "":
 		return 0
+	case next.Unfit && s.failure == "":
+		return min(s.due, s.began+retryMin)
 	}
 	return s.due
 }

@@ -116,7 +116,7 @@ func (w *dataWatch) run(ctx context.Context) {
 			next = time.Time{}
 			continue
 		} else if stored.Rev == seen && copied == seenCopy && time.Now().Before(next) {
-			w.copier.Steer(stored.Record, told.Holder)
+			w.copier.Steer(stored.Record, told)
 			continue
 		}
 		var report stamp.Report
@@ -129,7 +129,7 @@ func (w *dataWatch) run(ctx context.Context) {
 		}
 		tell(report)
 		seenCopy = copied
-		w.copier.Steer(stored.Record, told.Holder)
+		w.copier.Steer(stored.Record, told)
 		if seen, next = stored.Rev, time.Now().Add(suspectEvery/2); report.State == stamp.Fit && report.IsCopy && report.Lag == 0 && report.Copied == 0 {
 			next = next.Add(min(dataEvery, w.app.MaxLag/5) - suspectEvery)
 		}

@@ -18,7 +18,6 @@ import (
 	"github.com/regent/regent/manager/internal/dircopy"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
-	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -67,9 +66,9 @@ func (c *Copier) Wake() chan struct{} { return c.changed }
 func (c *Copier) wake() { async.Offer(c.changed, struct{}{}) }
 
 // source describes what this node would copy now.
-func (c *Copier) source(r stamp.Record, holder node.Name) copying.Source {
-	st := c.node.Status()
-	s := copying.Source{Every: c.present().Every, Round: appIn(st, c.app).CopyRound}
+func (c *Copier) source(r stamp.Record, own stamp.Report) copying.Source {
+	st, holder := c.node.Status(), own.Holder
+	s := copying.Source{Every: c.present().Every, Round: appIn(st, c.app).CopyRound, Unfit: own.State == stamp.Unfit}
 	for _, e := range r.Dirs {
 		s.Since, s.Final = max(s.Since, e.Since), max(s.Final, e.Final)
 	}
@@ -82,12 +81,12 @@ func (c *Copier) source(r stamp.Record, holder node.Name) copying.Source {
 	return s
 }
 
-// Steer begins a copy if one is due. The holder is that of the last Look. Call it at least once a second.
-func (c *Copier) Steer(r stamp.Record, holder node.Name) {
+// Steer begins a copy if one is due. The report is that of the last Look. Call it at least once a second.
+func (c *Copier) Steer(r stamp.Record, own stamp.Report) {
 	if c.present().Every == 0 {
 		return
 	}
-	source := c.source(r, holder)
+	source := c.source(r, own)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if a := c.attempt; a != nil {

@@ -71,7 +71,7 @@ func (a *attempt) try(ctx context.Context) error {
 	switch {
 	case err != nil:
 		return err
-	case a.Copier.source(own.Record, report.Holder).Holder != a.source.Holder:
+	case a.Copier.source(own.Record, report).Holder != a.source.Holder:
 		return errOvertaken
 	case a.source.Holder == "":
 		return nil

@@ -12,12 +12,12 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"golang.org/x/time/rate"
 
 	"github.com/regent/regent/internal/policy/stamp"
+	"github.com/regent/regent/internal/testkit/bubble"
 	"github.com/regent/regent/manager/internal/dircopy"
 	"github.com/regent/regent/manager/internal/stamps"
 	"github.com/regent/regent/policy"
@@ -141,7 +141,7 @@ func TestNoCopyIsFinalWhileAnotherMemberRuns(t *testing.T) {
 }
 
 func TestTheStandbysShareTheBandwidth(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		const megabyte = 1_000_000
 		limiter := rate.NewLimiter(rate.Inf, 0)
 		setBandwidth(limiter, megabyte)

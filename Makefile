@@ -1,7 +1,7 @@
 # The commands for work on regent. .ci/run uses them, too.
 
 .DEFAULT_GOAL := build
-.PHONY: build package packer installation compose-5 compose-containerd demo demo-fast test test-packages test-stories system privileged as-user external oldest-server newest-servers screens pictures freeze scripted-night api upgrade upgrade-last long race lint model sim sim-large teeth conformance fuzz bench bench-run bench-units bench-quick chaos chaos-short chaos-address chaos-leases chaos-pauses chaos-jobs chaos-run examples soak soak-calm vm night clean
+.PHONY: build package packer installation copies compose-5 compose-containerd demo demo-fast test test-packages test-stories system privileged as-user external oldest-server newest-servers screens pictures freeze scripted-night api upgrade upgrade-last long race lint model sim sim-large teeth conformance fuzz bench bench-run bench-units bench-copies bench-quick chaos chaos-short chaos-address chaos-leases chaos-pauses chaos-jobs chaos-run examples soak soak-calm vm night clean
 
 # The version is in cmd/regent/version.go. Go adds the commit. If git refuses to read this
 # directory, that step would fail the build. BUILDVCS then turns it off.
@@ -197,7 +197,7 @@ fuzz: ## runs every fuzz target for FUZZTIME
 RUNS ?= 12
 bench: ## measures regent, Erlang and etcd, and writes the tables of docs/measurements.md and docs/dev/benchmarks.md
 	go test ./tests/bench -v -count=1 -timeout 50m -runs=$(RUNS) -write $(BENCHFLAGS)
-	$(if $(findstring -run,$(BENCHFLAGS)),,$(MAKE) bench-units)
+	$(if $(findstring -run,$(BENCHFLAGS)),,$(MAKE) bench-units bench-copies)
 
 # Needs what "make installation" needs. To try one size: make bench-units UNITS=30 UNITFLAGS='-run TestBenchManyUnits'
 UNITS     ?= 1,10,30,100
@@ -205,6 +205,12 @@ UNITFLAGS ?= -write
 bench-units: ARCHS = $(shell go env GOARCH)
 bench-units: package ## only the tables about units and the package; needs root, and takes about six minutes
 	go test ./tests/install -run '^TestBench' -v -count=1 -timeout 30m -install -units=$(UNITS) $(UNITFLAGS)
+
+# Needs what "make installation" needs, and 10 GB on the disk. To try one size: make bench-copies FILES=20000 UNITFLAGS=
+FILES ?= 20000,200000
+bench-copies: ARCHS = $(shell go env GOARCH)
+bench-copies: package ## only the table about copy_every; needs root, and takes about ten minutes
+	go test ./tests/install -run '^TestBenchCopies' -v -count=1 -timeout 60m -install -files=$(FILES) $(UNITFLAGS)
 
 bench-run: ## only the tables about regent run; takes three minutes
 	$(MAKE) bench BENCHFLAGS='-run ^TestRun'
@@ -241,6 +247,11 @@ examples: ## redis and a floating address on three hosts, with faults
 # nginx, postgresql, rsync, xfsprogs, needrestart, dbus and docker.io, and compose 2: see docs/dev/testing.md. SLOW=1 adds rare faults, and needs podman and runc.
 installation: package ## the packages on machines with systemd: the guide, units, and the examples for "regent run"
 	$(call GATE,./tests/install) -parallel 4 $(SHORT) -args -install
+
+# Needs what "make installation" needs. The test of slow disks needs cgroup v1.
+copies: ARCHS = $(shell go env GOARCH)
+copies: package ## copy_every through 20 planned moves and 20 power losses, on slow links, and on slow and full disks
+	go test ./tests/install -run '^TestCopies' -v -count=1 -parallel 1 -timeout 60m -install -copy-rounds=20 $(TESTFLAGS)
 
 # These two need what "make installation" needs, and micromamba. The first run downloads compose, and a newer Debian with its docker.io.
 COMPOSE_5     = bin/compose-5.5.1/bin/docker-compose
@@ -286,7 +297,7 @@ chaos-run: ## ten candidates of regent run with random faults; a failure prints 
 # Takes hours. No test is repeated, and the property tests get random seeds. If a suite fails, the next ones still run. Each one writes to bin/night/SUITE.log.
 # The suites that only compute use the time in which the others wait. Two suites with clusters must not run side by side:
 # they miss their time limits. The suites that measure come first, so that their verdict is early. fuzz is last, because it can use all cores.
-NIGHT_WAITING   = chaos soak chaos-jobs chaos-run soak-calm chaos-address conformance scripted-night examples vm screens installation compose-5 compose-containerd oldest-server newest-servers upgrade test system race as-user demo
+NIGHT_WAITING   = chaos soak chaos-jobs chaos-run soak-calm chaos-address conformance scripted-night examples vm screens installation copies compose-5 compose-containerd oldest-server newest-servers upgrade test system race as-user demo
 NIGHT_COMPUTING = teeth sim model lint api fuzz
 NIGHT_ALONE     = long bench-quick sim-large
 IN_TURN = env MAKEFLAGS= $(MAKE) -s $(1:%=night-%)

@@ -32,7 +32,7 @@ var ranBy = map[string]string{
 	"docs/services.md":            "TestServicesGuide and TestNginx in tests/install",
 	"docs/compose.md":             "TestCompose and TestComposeLosesNoVolume in tests/install",
 	"docs/disks.md":               "TestPostgresOnExt4 in tests/install",
-	"docs/data.md":                "TestRsyncRecipe in tests/install",
+	"docs/data.md":                "TestServicesGuide in tests/install",
 	"docs/api.md":                 "TestAPI in tests/external",
 	"examples/nodejs/README.md":   "TestNodeJS in tests/external",
 	"docs/dev/scenarios.md":       "its go test lines are those of make test and make conformance, with other flags",

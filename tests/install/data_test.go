@@ -12,41 +12,24 @@ import (
 // site is the app of docs/data.md. Its rows are the lines of one file.
 type site struct {
 	t    *testing.T
-	cron string // the command that cron would run once a minute
 	rows []string
 
 	config string // the app's block
-	move   string // the commands that move the app from a to b
 }
-
-// siteMachine has the directories, and a stand-in for ssh: the machines have no sshd.
-const siteMachine = `mkdir -p /srv/www /etc/systemd/system/nginx.service.d; cd /etc/systemd/system
-printf '[Socket]\nListenStream=22\nAccept=yes\n[Install]\nWantedBy=multi-user.target\n' >shell.socket
-printf '[Service]\nStandardInput=socket\nStandardError=journal\nExecStart=-/bin/sh -c "read line; exec $$line"\n' >shell@.service
-printf '#!/bin/bash -e\n[ $1 != -o ] || shift 2\nexec 3<>/dev/tcp/$1/22; shift; echo "$*" >&3; cat <&0 >&3 2>&- & cat <&3; kill $! 2>&- || true\n' >/usr/local/bin/ssh; chmod +x /usr/local/bin/ssh
-systemctl enable --now shell.socket`
 
 const twoMachines = `hosts: {a: 10.0.0.1, b: 10.0.0.2, c: 10.0.0.3}
 servers: [regent@a, regent@b]
 arbiter: regent@c
 `
 
-var recipeBlock = regexp.MustCompile("(?ms)^ *```\\w*\n(.*?)^ *```$")
+var blockWithCopies = regexp.MustCompile("```yaml\n([^`]*copy_every[^`]*)```")
 
-// newSite gives the machines the script and the drop-in of the recipe.
+// newSite makes the directory on the machines, and takes the guide's first app with copies.
 func newSite(t *testing.T, machines ...*machine) *site {
-	_, recipe, _ := strings.Cut(read(t, "docs/data.md"), "## How do I keep copies on the standbys?")
-	var blocks []string
-	for _, block := range recipeBlock.FindAllStringSubmatch(recipe, -1) {
-		blocks = append(blocks, regexp.MustCompile(`(?m)^   `).ReplaceAllString(block[1], ""))
-	}
-	config, script, crontab, dropIn, move := blocks[0], blocks[1], blocks[2], blocks[3], blocks[4]
 	for _, m := range machines {
-		m.asRoot(t, siteMachine)
-		m.run(t, "sudo tee /usr/local/sbin/copy-www; sudo chmod +x /usr/local/sbin/copy-www", script)
-		m.run(t, "sudo tee /etc/systemd/system/nginx.service.d/override.conf; sudo systemctl daemon-reload", dropIn)
+		m.asRoot(t, "mkdir -p /srv/www")
 	}
-	return &site{t: t, cron: strings.TrimPrefix(crontab, "* * * * * root "), config: config, move: move}
+	return &site{t: t, config: blockWithCopies.FindStringSubmatch(read(t, "docs/data.md"))[1]}
 }
 
 func (w *site) write(m *machine, row string) {
@@ -69,24 +52,34 @@ func (w *site) waitsOn(m *machine, why string) {
 	equal(w.t, "the unit and the address on "+m.name, m.run(w.t, "sudo systemctl is-active nginx || ip -o address show to 10.0.0.9"), "inactive")
 }
 
-// copies runs the job of cron on the owner, where it must do nothing, and on the standby.
+// isCopiedTo waits until regent has copied all rows to a standby.
+func (w *site) isCopiedTo(standby *machine) {
+	w.t.Helper()
+	standby.awaits(w.t, `echo "<$(cat /srv/www/rows)>"`, "<"+strings.Join(w.rows, "\n")+">")
+}
+
+// copyByHand is a user's own way to copy.
+func (w *site) copyByHand(from, to *machine) {
+	w.t.Helper()
+	archive := from.asRoot(w.t, "tar -C /srv/www -c . | base64")
+	to.run(w.t, "cd /srv; sudo sh -ec 'mkdir new; base64 -d | tar -C new -x; rm -r www; mv new www'", archive)
+}
+
+// copies copies by hand while the app runs.
 func (w *site) copies(owner, standby *machine) {
 	w.t.Helper()
-	for _, m := range []*machine{owner, standby} {
-		m.asRoot(w.t, w.cron)
-		equal(w.t, "the rows on "+m.name, m.run(w.t, "cat /srv/www/rows"), strings.Join(w.rows, "\n"))
-	}
+	w.copyByHand(owner, standby)
 	owner.awaits(w.t, "sudo regent status --check", "all is well")
 }
 
-// TestRsyncRecipe follows the recipe of docs/data.md through three accidents, on two machines and an arbiter.
-func TestRsyncRecipe(t *testing.T) {
+// TestOwnCopies has no copy_every: the user copies the data, on two machines and an arbiter.
+func TestOwnCopies(t *testing.T) {
 	t.Parallel()
 	a, b, c, hub := boot(t, "a"), boot(t, "b"), boot(t, "c"), boot(t, "hub")
 	connect(t, hub, a, b, c)
-	w := newSite(t, a, b)
+	w := &site{t: t, config: "apps:\n  web: {unit: nginx.service, floating_ip: 10.0.0.9/24, data: /srv/www, nodes: all}\n"}
 	for _, m := range []*machine{a, b, c} {
-		m.run(t, "sudo dpkg -i *.deb")
+		m.run(t, "sudo dpkg -i *.deb; sudo mkdir -p /srv/www")
 	}
 	a.run(t, "cat >cluster.yaml; sudo regent init cluster.yaml", twoMachines+w.config)
 	for _, m := range []*machine{b, c} {
@@ -99,8 +92,14 @@ func TestRsyncRecipe(t *testing.T) {
 
 	t.Log("a planned move loses nothing")
 	w.write(a, "before-the-move")
-	b.asRoot(t, w.move)
+	b.fails(t, "sudo regent takeover web --to regent@b", "--lose-data")
+	b.asRoot(t, "regent stop web")
+	w.copyByHand(a, b)
+	b.asRoot(t, "regent drain regent@a; regent start web; regent undrain regent@a")
 	w.runsOn(b)
+	if testing.Short() {
+		return
+	}
 	w.copies(b, a)
 
 	t.Log("routine work loses nothing")
@@ -111,12 +110,6 @@ func TestRsyncRecipe(t *testing.T) {
 	b.asRoot(t, "systemctl restart regent")
 	w.runsOn(b)
 	b.asRoot(t, "regent undrain regent@b")
-	w.copies(b, a)
-
-	t.Log("the owner's file system vanishes")
-	b.asRoot(t, "mount -t tmpfs none /srv/www")
-	equal(t, "the copy", a.run(t, "sudo "+strings.TrimSpace(w.cron)+" 2>&1 || cat /srv/www/rows"), "the owner's /srv/www has no stamp\n"+strings.Join(w.rows, "\n"))
-	b.asRoot(t, "umount -l /srv/www")
 	w.copies(b, a)
 
 	cutA := func() { hub.asRoot(t, "ip link set to-a nomaster") }
@@ -149,7 +142,7 @@ func TestRsyncRecipe(t *testing.T) {
 	t.Log("the copying has stopped")
 	w.write(a, "never-copied")
 	for _, m := range []*machine{a, b, c} {
-		m.asRoot(t, "sed -i 's/nodes: all/&\\n    max_lag: 10s/' /etc/regent/cluster.yaml")
+		m.asRoot(t, "sed -i 's/nodes: all/&, max_lag: 10s/' /etc/regent/cluster.yaml")
 	}
 	a.run(t, "sudo regent reload --all")
 	withoutA("but max_lag is 10s")

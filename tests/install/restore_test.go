@@ -29,12 +29,12 @@ func TestRestoreOfTheNightlyBackup(t *testing.T) {
 	w.write(a, "saved")
 	a.awaits(t, "sudo regent start web", "")
 	w.runsOn(a)
-	w.copies(a, b)
+	w.isCopiedTo(b)
 	a.run(t, "sudo regent trigger backup --wait")
-	b.asRoot(t, w.move)
+	b.asRoot(t, "regent takeover web --to regent@b")
 	w.runsOn(b)
 	w.write(b, "after-the-backup")
-	w.copies(b, a)
+	w.isCopiedTo(a)
 
 	b.asRoot(t, "regent stop web; rm -r /srv/www")
 	a.asRoot(t, "rm -r /srv/www; tar -C /srv -xf $(ls -t /mnt/backup/www-* | head -n 1)")
@@ -45,5 +45,5 @@ func TestRestoreOfTheNightlyBackup(t *testing.T) {
 	a.run(t, "sudo regent accept web --on regent@a --yes")
 	w.rows = []string{"saved"}
 	w.runsOn(a)
-	w.copies(a, b)
+	w.isCopiedTo(b)
 }

@@ -89,16 +89,14 @@ func (c *cluster) addDataAndBackup(t *testing.T, config string) {
 	t.Log(c.a.run(t, "sudo regent rehearse web --yes"))
 
 	w := newSite(t, c.all...)
-	for _, m := range c.all {
-		m.asRoot(t, "echo hello >/srv/www/index.html")
-	}
+	c.a.asRoot(t, "echo hello >/srv/www/index.html")
 	w.write(c.a, "first")
 	config = guide.Example{Config: w.config}.AddTo(config)
 	c.edit(t, config)
 	t.Log(c.a.run(t, apply))
-	c.c.asRoot(t, w.cron)
-	w.copies(c.a, c.b)
-	c.a.fails(t, "sudo regent rehearse web --yes", "skipped")
+	w.isCopiedTo(c.b)
+	c.awaitCalm(t)
+	contains(t, c.a.run(t, "sudo regent rehearse web --yes"), "regent@b  passed", "regent@c  passed")
 
 	_, section, _ := strings.Cut(read(t, "docs/jobs.md"), "## How do I add a nightly backup?")
 	_, job, _ := strings.Cut(guide.Opening(section).Config, "  backup:")
@@ -114,10 +112,9 @@ func (c *cluster) addDataAndBackup(t *testing.T, config string) {
 
 	t.Log("the job follows a move")
 	w.write(c.a, "before-the-move")
-	c.b.asRoot(t, w.move)
+	c.b.asRoot(t, "regent takeover web --to regent@b")
 	w.runsOn(c.b)
-	c.c.asRoot(t, w.cron)
-	w.copies(c.b, c.a)
+	c.awaitCalm(t)
 	contains(t, c.a.run(t, "sudo regent trigger backup --wait 2>&1"), "has succeeded on regent@b")
 
 	t.Log("a starts on its backup")

@@ -1,4 +1,4 @@
-// Package pace decides how many bytes of bulk data may be on their way to a node.
+// Package pace decides how many bytes of bulk data may be on their way to a node, or to a disk.
 //
 // Those bytes share links and connections with heartbeats and renewals, which wait behind them. So a sender measures
 // its round trips, and sends only as much as keeps the queue short. LEDBAT (RFC 6817) has the same idea.

@@ -10,10 +10,11 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/internal/policy/pace"
 )
 
 const (
-	portion  = 8 << 20 // bytes that rsync writes before a sync begins
 	trifle   = 1 << 20 // bytes that rsync may take of the reserve, so that a copy that only deletes can free a full disk
 	fewSyncs = 32      // up to here, syncing single files is cheaper than syncing what all programs have written
 )
@@ -57,7 +58,8 @@ func guardDisk(ctx context.Context, d dir, p *process) (err error) {
 		}
 	}()
 	first := roomOf(d)
-	free, unsynced, paused := first.free, int64(0), false
+	free, began, paused := first.free, time.Now(), false
+	var disk pace.Disk
 	for {
 		select {
 		case <-ctx.Done():
@@ -66,22 +68,23 @@ func guardDisk(ctx context.Context, d dir, p *process) (err error) {
 			return nil
 		case err := <-syncing:
 			syncing = nil
+			disk.Synced(time.Since(began))
 			if err != nil {
 				return err
 			}
 		case <-ticker.C:
 		}
 		now := roomOf(d).free
-		unsynced += max(free-now, 0)
+		disk.Wrote(max(free-now, 0))
 		free = now
 		if used := first.free - free; used > trifle && free < first.reserve {
 			return first.admit(used)
 		}
-		if syncing == nil && unsynced >= portion {
-			syncing, unsynced = make(chan error, 1), 0
+		if disk.BeginsSync(time.Since(began)) {
+			syncing = make(chan error, 1)
 			go func(result chan<- error) { result <- unix.Syncfs(int(d)) }(syncing)
 		}
-		behind := unsynced >= 2*portion
+		behind := disk.Pauses()
 		if behind && !paused {
 			p.signal(unix.SIGSTOP)
 		} else if paused && !behind {

@@ -162,6 +162,7 @@ groups:
           description: "Run: regent why {{ $labels.app }}"
 
       # One alert for each level of troubles. The kinds that are left out have an alert above, or an operator wants them.
+      # If a trouble has no app or no node, its alert keeps the target's own label of that name.
       - alert: RegentTroubleDown
         expr: |
           max by (job, kind, app, node) (

@@ -171,7 +171,8 @@ func (w *Why) Text() string {
 			fmt.Fprintf(&b, "  %*s  %s\n", width, "", c.Past)
 		}
 	}
-	if around := w.Troubles.Where(func(t trouble.Trouble) bool { return t.App == "" }).Essential(); len(around) > 0 {
+	untold := func(t trouble.Trouble) bool { return t.App == "" && !quotes(w.Rule, t.Sentence()) }
+	if around := w.Troubles.Where(untold).Essential(); len(around) > 0 {
 		fmt.Fprintf(&b, "\nin the cluster:\n  %s\n", strings.Join(around.Sentences(), "\n  "))
 	}
 	if len(w.History) > 0 {

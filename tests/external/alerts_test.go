@@ -61,6 +61,11 @@ func (all scrape) inKubernetes() scrape {
 // promtool evaluates expressions after half an hour: five minutes of the first scrape, and then the second. It returns
 // "" if each expression has exactly the samples with the given labels and the value 1.
 func (s *shop) promtool(before, after scrape, want map[string][]string) string {
+	return s.promtoolAt("30m", before, after, want)
+}
+
+// promtoolAt takes a time of up to 70 minutes.
+func (s *shop) promtoolAt(at string, before, after scrape, want map[string][]string) string {
 	type object = map[string]any
 	var series, checks []object
 	all := maps.Clone(before)
@@ -71,7 +76,7 @@ func (s *shop) promtool(before, after scrape, want map[string][]string) string {
 			values[0] = before[name] + "+0x4"
 		}
 		if after[name] != "" {
-			values[1] = after[name] + "+0x25"
+			values[1] = after[name] + "+0x65"
 		}
 		series = append(series, object{"series": name, "values": strings.Join(values, " ")})
 	}
@@ -80,7 +85,7 @@ func (s *shop) promtool(before, after scrape, want map[string][]string) string {
 		for _, l := range labels {
 			samples = append(samples, object{"labels": l, "value": 1})
 		}
-		checks = append(checks, object{"expr": expr, "eval_time": "30m", "exp_samples": samples})
+		checks = append(checks, object{"expr": expr, "eval_time": at, "exp_samples": samples})
 	}
 	rules, _ := filepath.Abs(monitoring + "alerts.yaml")
 	text, _ := json.Marshal(object{"rule_files": []string{rules}, "tests": []object{{"interval": "1m", "input_series": series, "promql_expr_test": checks}}})
@@ -167,8 +172,20 @@ func TestAlertRules(t *testing.T) {
 			t.Error(problem)
 		}
 	}
+	for level, alert := range map[string]string{"down": "RegentTroubleDown", "degraded": "RegentTroubleDegraded", "notice": "RegentTroubleNotice"} {
+		changed := maps.Clone(last)
+		changed[fmt.Sprintf(`regent_trouble{job="regent",instance="node1",app="web",node="node2@lxw",kind="new",level=%q}`, level)] = "1"
+		delete(untested, alert)
+		want := map[string][]string{`group by (alertname, app, node) (ALERTS{alertstate="firing"})`: {fmt.Sprintf(`{alertname=%q,app="web",node="node2@lxw"}`, alert)}}
+		if problem := s.promtoolAt("70m", last, changed, want) + s.promtoolAt("70m", last.inKubernetes(), changed.inKubernetes(), want); problem != "" {
+			t.Error(problem)
+		}
+	}
 	s.must("trigger", "backup")
 	fires("RegentJobFailed")
+	wait.For(t, "a node exports the trouble", func() bool {
+		return s.scrape()[`regent_trouble{job="regent",instance="node2",app="backup",kind="job_failed",level="degraded",node=""}`] == "1"
+	})
 	s.must("reset", "backup")
 
 	// What an operator wants is no reason to wake anybody.

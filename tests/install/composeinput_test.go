@@ -54,6 +54,7 @@ func TestComposeFromTakeoverToRelease(t *testing.T) {
 		m.asRoot(t, script)
 		m.awaits(t, "sudo regent events", event)
 		m.awaits(t, "pid=$(sudo "+theDB+"); [ $pid != "+before+" ]; grep regent /proc/$pid/cgroup; sudo regent status --check", "all is well")
+		m.asRoot(t, "regent reset my-web") // a second restart would fail the check for a minute
 		keepsData()
 	}
 

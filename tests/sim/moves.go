@@ -104,7 +104,7 @@ func (w *World) moveAtRest(how rest) {
 	i := k.head(c.IntN(len(k.Specs)))
 	d := w.datasets[k.Specs[i].App]
 	isOutside := func(member *dataset) bool { return !w.catchesUp(member) }
-	if how != restStart || k.BadDisk != "" || k.After || k.isJob(d.app) || w.triesAgain() || slices.ContainsFunc(w.groupOf(d.app), isOutside) {
+	if how == restFew || k.BadDisk != "" || k.After || k.isJob(d.app) || w.triesAgain() || slices.ContainsFunc(w.groupOf(d.app), isOutside) {
 		return
 	}
 	m := move{data: d, from: d.holder}
@@ -118,7 +118,11 @@ func (w *World) moveAtRest(how rest) {
 	}
 	w.noteMove(d.app)
 	w.traceData(m.from, d, "MOVE")
-	pick(c, w.moveByCommand, w.moveByCommand, w.moveByShutdown, w.loseHolder)(m)
+	if w.failsOver(m) {
+		pick(c, w.moveByCommand, w.moveByShutdown, w.loseHolder)(m)
+	} else {
+		w.moveByCommand(m)
+	}
 }
 
 func (w *World) moveByCommand(m move) {
@@ -165,9 +169,6 @@ func (w *World) failsOver(m move) bool {
 }
 
 func (w *World) moveByShutdown(m move) {
-	if !w.failsOver(m) {
-		return
-	}
 	starts, lost := m.data.starts, m.data.unplanned
 	m.from.held = true
 	w.shutdown(m.from)
@@ -181,7 +182,7 @@ func (w *World) moveByShutdown(m move) {
 // loseHolder first lets one standby get ahead of the others.
 func (w *World) loseHolder(m move) {
 	d, newest := m.data, pick(w.data, m.standbys...)
-	if !w.failsOver(m) || slices.ContainsFunc(w.groupOf(d.app), func(d *dataset) bool { return d.database }) {
+	if slices.ContainsFunc(w.groupOf(d.app), func(d *dataset) bool { return d.database }) {
 		return
 	}
 	for _, a := range w.nodes {

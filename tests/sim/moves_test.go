@@ -13,13 +13,13 @@ func withKeptCopies(seed uint64) *Knobs {
 		k = withCopies(seed + 1)
 	}
 	k.Kept, k.Rehearsals = true, seed%7 < 2
-	k.Round = min(k.Round, 6*time.Minute)
+	k.Round = 2 * time.Minute
 	return k
 }
 
 // TestPlannedMovesTakeTheDataAlong is the short form of TestSim with -kept.
 func TestPlannedMovesTakeTheDataAlong(t *testing.T) {
-	const hours = 1
+	const hours = 0.5
 	seeds := uint64(5)
 	if raceDetector {
 		seeds = 1

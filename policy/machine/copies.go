@@ -60,11 +60,14 @@ func (k keeping) catchesUp(h holding, n node.Name) bool {
 // A move must not begin before the last member has started, because it would keep that member down.
 func (k keeping) leavesFinalStamp(h holding, owner node.Name) bool {
 	m := k.m
-	if m.serviceOf(h.app) == nil && m.isRunning(k.head) { // the standby may not have noticed the new holder yet
+	if m.serviceOf(h.app) == nil && m.isRunning(k.head) { // whichever holder the standby has noticed so far
 		return true
 	}
 	isDown := func(b *app) bool { return m.reportOf(b, owner).Began == 0 }
-	return owner == h.holder && (k.roundOf(owner).ID != 0 || !slices.ContainsFunc(m.groupOrSelf(h.app), isDown))
+	if slices.ContainsFunc(m.groupOrSelf(h.app), isDown) {
+		return owner == h.holder && k.roundOf(owner).ID != 0
+	}
+	return copying.Works(m.dataOn(h.app, h.holder).Copy) // a job leaves its holder only with its next run
 }
 
 // whyBehind returns a sentence about the copy on node n, or "" if regent does not keep what that node lacks.

@@ -268,3 +268,54 @@ func TestADrainOfALostHolderAsksBeforeItEndsAPause(t *testing.T) {
 	k.order("n2", cmd, "ok")
 	k.want("n2", 1, 1)
 }
+
+func TestAServiceTakesTheDataOfItsJobAlong(t *testing.T) {
+	k := keptOnN1(t, afterVip, func(k *keptCluster) {
+		k.apps[0].Spec.Schedule = policy.Schedule{Cron: "@daily", Timeout: policy.Duration(time.Second)}
+	})
+	k.on("n3").last = slowCopy
+	k.order("n2", machine.Command{Verb: machine.VerbTakeover, App: "vip"}, "ok")
+	k.on("n3").last = quickCopy
+	k.order("n3", machine.Command{Verb: machine.VerbTakeover, App: "vip"}, "ok")
+	k.order("n3", drain("n3"), "ok")
+	k.run(2 * time.Second)
+	k.want("n1", 3, 0)
+}
+
+func TestAnAppThatMustLeaveWaitsUntilACopyWorks(t *testing.T) {
+	forced := drain("n1")
+	forced.Force = true
+	for _, cmd := range []machine.Command{forced, {Verb: machine.VerbPermit, App: "myapp"}} {
+		k := keptOnN1(t)
+		k.copiesGo(failingCopy, failingCopy)
+		k.node("n1").call(cmd)
+		k.run(10 * time.Second)
+		k.want("", 0, 0)
+		k.on("n2").last = quickCopy
+		k.run(10 * time.Second)
+		k.want("n2", 1, 0)
+	}
+}
+
+func TestTheLossOfTheStandbyEndsAMove(t *testing.T) {
+	for after, restarts := range map[time.Duration]int{4 * time.Second: 0, 12 * time.Second: 1} {
+		k := keptOnN1(t)
+		k.copiesGo(slowCopy, slowCopy)
+		k.node("n2").call(takeMyapp)
+		k.run(after)
+		k.node("n2").kill()
+		k.run(6 * time.Second)
+		k.want("n1", restarts, 0)
+	}
+}
+
+func TestACrashDuringAMoveCountsAsItsStop(t *testing.T) {
+	forBothMoves(t, func(k *keptCluster, move machine.Command) {
+		k.copiesGo(hangingCopy, quickCopy)
+		k.node("n2").call(move)
+		k.run(5 * time.Second)
+		k.node("n1").crash("myapp", false)
+		k.run(5 * time.Second)
+		k.want("n2", 1, 0)
+	}, func(k *keptCluster) { k.apps[0].Restart = policy.Restart{Max: 3, Within: time.Minute} })
+}

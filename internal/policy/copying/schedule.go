@@ -43,6 +43,7 @@ type Schedule struct {
 	cause     string
 
 	rest, restEnds time.Duration
+	failedRound    Round // the cause of the rest
 }
 
 // DueAt returns when the next attempt begins, or Never. An attempt without a holder has nothing to do, and succeeds.
@@ -72,6 +73,9 @@ func (s *Schedule) Begin(now time.Duration, source Source) {
 	if source.Holder != s.source.Holder {
 		s.doubtEnds, s.failure, s.cause = 0, "", ""
 	}
+	if source.Since != s.source.Since { // the app has moved after all
+		s.rest, s.restEnds = 0, 0
+	}
 	s.source, s.began, s.due = source, now, now+doubtPause // in case that the attempt is given up
 }
 
@@ -93,13 +97,13 @@ func (s *Schedule) Failed(now time.Duration, f Failure, cause string) {
 	if s.doubtEnds == 0 {
 		s.doubtEnds = s.began + doubtFor
 	}
+	if round := s.source.Round; round.Last && round != s.failedRound { // another standby's failure may end the round before the doubt ends
+		s.rest = min(max(2*s.rest, restMin), restMax)
+		s.restEnds, s.failedRound = now+s.rest, round
+	}
 	if f == Failed && now < s.doubtEnds {
 		s.due = now + doubtPause
 		return
-	}
-	if s.source.Round.Last && s.failure == "" {
-		s.rest = min(max(2*s.rest, restMin), restMax)
-		s.restEnds = now + s.rest
 	}
 	s.failure, s.cause = f, cause
 	s.due = now + max(retryMin, min(s.source.Every, 4*(now-s.began)))
@@ -108,6 +112,7 @@ func (s *Schedule) Failed(now time.Duration, f Failure, cause string) {
 // Fill completes a report.
 func (s *Schedule) Fill(now time.Duration, r Report) Report {
 	r.Failure, r.Error = s.failure, s.cause
-	r.Round, r.Rests = s.done, now < s.restEnds
+	triesAgain := s.source.Round.Last && s.doubtEnds != 0 && s.failure == ""
+	r.Round, r.Rests = s.done, now < s.restEnds && !triesAgain
 	return r
 }

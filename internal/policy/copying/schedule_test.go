@@ -78,3 +78,21 @@ func TestARoundIsDoneOnlyByACopyThatBeganForIt(t *testing.T) {
 		}
 	}
 }
+
+func TestWhatFollowsAShortFailureOfALastCopy(t *testing.T) {
+	last, moved := usual, usual
+	last.Round, moved.Since = Round{ID: 1, Last: true}, 2
+	for next, rests := range map[Source]bool{last: false, moved: false, usual: true} {
+		var s Schedule
+		s.Begin(boot, last)
+		s.Failed(boot, Failed, "no")
+		if s.Fill(boot, Report{}).Rests {
+			t.Fatal("the standby rests while it still tries")
+		}
+		s.Begin(boot, next)
+		s.Succeeded(boot)
+		if got := s.Fill(boot, Report{}).Rests; got != rests {
+			t.Errorf("after a copy of %+v, it rests: %t", next, got)
+		}
+	}
+}

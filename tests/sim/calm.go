@@ -257,7 +257,11 @@ func (w *World) waitForRest(how rest) {
 		if healed-began > time.Hour {
 			w.check.Fail("I5", "nodes still restart an hour after the last fault")
 		}
+		forData := w.dataBound()
 		w.runUntil(w.now + time.Second)
+		if w.Knobs.Kept && w.dataBound() < forData { // a holder was given up, and now gets its data and its app back
+			healed = w.now
+		}
 	}
 }
 

@@ -16,10 +16,14 @@ import (
 )
 
 const (
-	// writeTime is how long after its ctime a file may still change: times are coarse, and a write sets them first.
+	// writeTime is how long after its ctime a file may still change: a write sets the time first.
 	writeTime = 2 * time.Second
 	// mappingsLife is how long all apps share one search for mapped files.
 	mappingsLife = 5 * time.Second
+	// Files up to this age are in the cache, and may have been restless in the copy before the last one.
+	// A checksum settles that ten times faster than rsync.
+	youngAge           = 2 * time.Minute
+	youngBudget budget = 1 << 30
 	// openCost is the number of bytes that take as long to read as a file takes to open.
 	openCost = 16 << 10
 )
@@ -63,13 +67,35 @@ func findMappings() mappings {
 	return m
 }
 
-// isRestless reports whether a file may change and keep its ctime. One that was mapped after the search has a later ctime.
-func (m mappings) isRestless(v version) bool {
-	return v.ctime >= m.at.UnixNano()-int64(writeTime) || v.isRegular() && m.inodes[v.inode]
+// doubts returns the ways in which a file may change and keep its ctime. One that was mapped after the search has a later ctime.
+func (m mappings) doubts(v version, now time.Time) (traits int64) {
+	grain := 2 * tick
+	if v.ctime%1e9 == 0 {
+		grain += time.Second // this file system has whole seconds
+	}
+	if v.ctime >= now.UnixNano()-int64(grain) {
+		traits |= fresh
+	}
+	if v.isRegular() && (m.inodes[v.inode] || v.ctime >= m.at.UnixNano()-int64(writeTime)) {
+		traits |= restless
+	}
+	return traits
+}
+
+// budget is the number of bytes that the holder may still read for checksums.
+type budget int64
+
+func (b *budget) spend(v version) bool {
+	const holesMax = 1 << 30
+	if !v.isRegular() || v.size >= int64(*b)-openCost || v.size-v.allocated > holesMax {
+		return false
+	}
+	*b -= budget(v.size + openCost)
+	return true
 }
 
 // sumBudget returns how many bytes the last copy reads of files that seem unchanged.
-func sumBudget(d dir) int64 {
+func sumBudget(d dir) budget {
 	var s unix.Statfs_t
 	_ = unix.Fstatfs(int(d), &s) // then the type is unknown
 	switch uint32(s.Type) {

@@ -19,9 +19,10 @@ type version struct {
 // The traits of a version.
 const (
 	linked   = 1 << iota // it has several names
-	restless             // it may change without a new ctime
+	restless             // its content may change without a new ctime
 	locked               // it is immutable, or only for appending
 	mounted              // it is a mount point
+	fresh                // anything may change without a new ctime, because the clock has not ticked since
 )
 
 func (v version) exists() bool        { return v.mode != 0 }
@@ -45,7 +46,7 @@ func (v version) sameAccess(w version) bool { return v.mode == w.mode && v.owner
 
 // unchangedSince reports whether neither the content nor an attribute can have changed.
 func (v version) unchangedSince(old version) bool {
-	if v.is(restless) || old.is(restless) {
+	if v.is(restless|fresh) || old.is(restless|fresh) {
 		return false
 	}
 	return v.sameFile(old) && v.sameAccess(old) && v.ctime == old.ctime
@@ -111,6 +112,13 @@ func (e *entry) decide(last entry) {
 	if e.step == compare && newAttributes && e.theirs.allocated < e.theirs.size {
 		e.step = transfer // see stepFrom
 	}
+}
+
+// sumSuffices reports whether only the content is in doubt, and the holder has sent its checksum.
+func (e entry) sumSuffices(last entry) bool {
+	e.theirs.traits &^= restless
+	last.theirs.traits &^= restless
+	return e.theirs.isRegular() && e.theirs.sum != 0 && e.theirs.unchangedSince(last.theirs) && e.ours.unchangedSince(last.ours)
 }
 
 // stepFrom returns the cheapest step that surely turns what the standby has into what it wants.

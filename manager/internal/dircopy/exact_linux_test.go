@@ -5,6 +5,7 @@ import (
 	"os"
 	"sync"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -133,18 +134,26 @@ func (p *pair) checkWritesThroughMemory() {
 
 func TestWritesThroughMemoryAreCopied(t *testing.T) { newPair(t).checkWritesThroughMemory() }
 
-func TestAFreshFileIsComparedAgain(t *testing.T) {
-	m := findMappings()
-	fresh := version{mode: unix.S_IFREG, inode: -1, ctime: m.at.Add(-tick).UnixNano()}
-	if !m.isRestless(fresh) {
-		t.Error("a write in the same tick would be missed")
-	}
-	e := entry{theirs: fresh, ours: fresh}
-	last := e
-	last.theirs.traits = restless
-	e.decide(last)
-	if e.step != compare || e.origin != copied {
-		t.Errorf("got %+v", e)
+func TestAYoungFileIsComparedAgain(t *testing.T) {
+	now := time.Unix(1000, 5e8)
+	for _, c := range []struct {
+		age         time.Duration
+		step        step
+		sumSuffices bool
+	}{
+		{tick, compare, false},
+		{time.Second / 2, compare, false}, // a whole second
+		{time.Second, compare, true},
+		{time.Minute, keep, true},
+	} {
+		v := version{mode: unix.S_IFREG, ctime: now.Add(-c.age).UnixNano(), sum: 1}
+		e := entry{theirs: v, ours: v}
+		last := e
+		last.theirs.traits = mappings{at: now}.doubts(v, now)
+		e.decide(last)
+		if e.step != c.step || e.origin != copied || e.sumSuffices(last) != c.sumSuffices {
+			t.Errorf("%+v: got %+v", c, e)
+		}
 	}
 }
 

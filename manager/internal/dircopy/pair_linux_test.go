@@ -67,7 +67,7 @@ func (p *pair) sh(script string) string {
 	if err != nil {
 		p.Fatalf("%s: %v\n%s", script, err, out)
 	}
-	time.Sleep(tick)
+	time.Sleep(2 * tick)
 	return strings.TrimSpace(string(out))
 }
 
@@ -92,7 +92,7 @@ func (c tappedConn) Write(frame []byte) (int, error) {
 func (p *pair) fetch() (*Fetched, error) {
 	lastMappings.Lock()
 	lastMappings.mappings = findMappings()
-	lastMappings.at = lastMappings.at.Add(writeTime) // otherwise all files of a test are fresh, and always compared
+	lastMappings.at = lastMappings.at.Add(writeTime) // otherwise all files of a test are restless, and always compared
 	lastMappings.Unlock()
 
 	ctx, cancel := context.WithCancel(p.Context())

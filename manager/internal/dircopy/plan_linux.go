@@ -146,8 +146,8 @@ func (f *fetch) firstPlan(listing producer, add func(entry) error) error {
 			last.theirs = version{}
 		}
 		e.decide(last)
-		if e.step == keep && f.sumDiffers(e) {
-			e.step = transfer
+		if e.sumSuffices(last) {
+			e.step = f.stepBySum(e)
 		}
 		return add(e)
 	})
@@ -161,16 +161,15 @@ func (f *fetch) namesOfBoth(theirs int64) int64 {
 	return 2*theirs + namesSum()
 }
 
-func (f *fetch) sumDiffers(e entry) bool {
-	if !e.theirs.isRegular() || e.theirs.sum == 0 {
-		return false
-	}
+func (f *fetch) stepBySum(e entry) step {
 	d, name, err := f.target.parent(e.path)
 	if err != nil {
-		return true
+		return transfer
 	}
-	sum, err := f.files.sum(d, name)
-	return err != nil || sum != e.theirs.sum
+	if sum, err := f.files.sum(d, name); err != nil || sum != e.theirs.sum {
+		return transfer
+	}
+	return keep
 }
 
 // widerPlan adds the names that the copy lacks. What the copy has stays as it is, so the passes get shorter.

@@ -109,15 +109,15 @@ func (s Source) sendList(t *talk, root dir, last bool, result summary) error {
 func listFiles(t *talk, root dir, last bool, add func(entry) error) (stirred bool, err error) {
 	mapped := recentMappings()
 	files := scanner{advance: t.advance}
-	var budget int64
-	if last {
-		budget = sumBudget(root)
+	var forYoung, forAll budget
+	if last { // only then, because a running Go app loses its locks on each file that this process closes
+		forYoung, forAll = youngBudget, sumBudget(root)
 	}
+	began := time.Now()
 	return walk(root, func(f found) error {
-		if mapped.isRestless(f.version) {
-			f.traits |= restless
-		} else if f.isRegular() && f.size < budget-openCost && f.size-f.allocated < 1<<30 {
-			budget -= f.size + openCost
+		f.traits |= mapped.doubts(f.version, began)
+		young := f.ctime > began.UnixNano()-int64(youngAge)
+		if young && forYoung.spend(f.version) || forAll.spend(f.version) {
 			f.sum, _ = files.sum(f.in, f.name) // a wrong sum leaves the file and its error to rsync
 		}
 		if err := t.advance(); err != nil {

@@ -230,7 +230,7 @@ func (f *fetch) noteArrival(e *entry) (err error) {
 		return d.removeAll(f.talk.ctx, name)
 	}
 	if staged.isRegular() && staged.look() != e.theirs.look() {
-		e.theirs.traits |= restless // it is not the listed version, which may come back with its directory
+		e.theirs.traits |= fresh // it is not the listed version, which may come back with its directory
 	}
 	e.step, e.staged = place, staged
 	e.engine = engineOf(found{staged, d, name, e.path}, readHeader)

@@ -3,6 +3,7 @@ package dircopy
 import "testing"
 
 func TestFilesFromBeforeTheFirstCopyAreSetAside(t *testing.T) {
+	t.Parallel()
 	p := newPair(t)
 	p.sh(`echo 1 | tee same newer differs dir; ln -s same link; mkdir "$B/b"; cp -a . "$T"; mkdir file; cd "$T"
 		touch newer; echo 2 >differs; touch -r "$S/differs" differs; rm dir; mkdir dir empty lost+found
@@ -14,6 +15,7 @@ func TestFilesFromBeforeTheFirstCopyAreSetAside(t *testing.T) {
 }
 
 func TestChangesOnAStandbyAreSetAsideAndRepaired(t *testing.T) {
+	t.Parallel()
 	p := newPair(t)
 	p.sh(`mkdir d; echo 1 | tee edited hidden deleted mode routine late d/f`)
 	p.copy()
@@ -32,6 +34,7 @@ func TestChangesOnAStandbyAreSetAsideAndRepaired(t *testing.T) {
 }
 
 func TestAFormerOwnerSetsAsideOnlyWhatCameAfterItsStamp(t *testing.T) {
+	t.Parallel()
 	p := newPair(t)
 	p.sh(`echo 1 | tee a b`)
 	p.copy()
@@ -49,6 +52,7 @@ func TestAFormerOwnerSetsAsideOnlyWhatCameAfterItsStamp(t *testing.T) {
 }
 
 func TestADamagedRecordLosesNothing(t *testing.T) {
+	t.Parallel()
 	p := newPair(t)
 	p.sh(`echo 1 | tee a b`)
 	p.copy()

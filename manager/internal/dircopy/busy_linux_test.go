@@ -4,6 +4,7 @@ import (
 	"context"
 	"math/rand/v2"
 	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -15,7 +16,7 @@ func (p *pair) churn(r *rand.Rand) {
 	pick := func() string {
 		path := p.source
 		for range 1 + r.IntN(3) {
-			path += []string{"/a", "/a.b", "/c", "/d"}[r.IntN(4)]
+			path = filepath.Join(path, []string{"a", "a.b", "c", "d"}[r.IntN(4)])
 		}
 		return path
 	}
@@ -38,6 +39,7 @@ func (p *pair) churn(r *rand.Rand) {
 }
 
 func TestTheCopyAfterBusyCopiesIsExact(t *testing.T) {
+	t.Parallel()
 	p := newPair(t)
 	r := rand.New(rand.NewPCG(rand.Uint64(), 0))
 	for range 2 {
@@ -52,7 +54,7 @@ func TestTheCopyAfterBusyCopiesIsExact(t *testing.T) {
 		f, err := p.fetch()
 		stop()
 		if err != nil {
-			t.Log(err) // rsync gives up if a directory becomes a file under its hands
+			t.Log(err) // rsync gives up if a file changes its kind under its hands
 		} else {
 			p.must(p.commit(f, "stamp"))
 		}

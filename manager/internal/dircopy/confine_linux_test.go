@@ -30,6 +30,7 @@ func (p *pair) ask(args ...string) error {
 }
 
 func TestAPeerOnlyReadsAndOnlyTheData(t *testing.T) {
+	t.Parallel()
 	p := newPair(t)
 	p.sh(`echo secret | tee ../outside .regent-stamp-x; echo 1 >f; ln -s .. up; ln -s ../outside link; mkdir -p "$T"; echo >"$T/new"`)
 	old := p.describe(p.base + "/a")
@@ -40,9 +41,6 @@ func TestAPeerOnlyReadsAndOnlyTheData(t *testing.T) {
 		{"--remove-source-files", "owner::data/f", "."},
 		{"-M--log-file=log", "owner::data/f", "."},
 		{"--copy-links", "owner::data/link", "."},
-		{"owner::data/../outside", "."},
-		{"owner::data/.regent-stamp-x", "."},
-		{"owner::data/up/outside", "."},
 	} {
 		all.Go(func() {
 			if p.ask(args...) == nil {
@@ -50,12 +48,16 @@ func TestAPeerOnlyReadsAndOnlyTheData(t *testing.T) {
 			}
 		})
 	}
+	for _, path := range []string{"../outside", ".regent-stamp-x", "up/outside"} {
+		all.Go(func() { _ = p.ask("owner::data/"+path, ".") }) // they count as vanished, which is no error
+	}
 	all.Wait()
 	p.expect(p.base+"/a", old)
-	p.sh(`! grep -r secret "$T"`)
+	p.sh(`test "$(ls -A "$T" | xargs)" = "f new"; ! grep -r secret "$T"`)
 }
 
 func TestLinksInTheDataLeadNowhere(t *testing.T) {
+	t.Parallel()
 	p := newPair(t)
 	p.sh(`mkdir "$B/outside"; echo secret >"$B/outside/f"; ln -s "$B/outside" d`)
 	outside := p.describe(p.base + "/outside")
@@ -77,6 +79,7 @@ func TestLinksInTheDataLeadNowhere(t *testing.T) {
 }
 
 func TestLinksOnTheWayToTheData(t *testing.T) {
+	t.Parallel()
 	p := newPair(t)
 	p.sh(`echo >f; mv "$S" "$B/a/real"; ln -s real "$S"; mkdir "$B/b"; ln -s "$B/disk/new" "$T"`)
 	p.copyExactly()

@@ -25,6 +25,7 @@ func (p *pair) crashAfter(steps int) {
 }
 
 func TestACommitSurvivesACrashAtEachStep(t *testing.T) {
+	t.Parallel()
 	p := newPair(t)
 	p.sources = append(p.sources, Source{Path: p.source + "2"})
 	p.request.Targets = append(p.request.Targets, Target{Path: p.target + "2"})
@@ -70,6 +71,7 @@ func TestACommitSurvivesACrashAtEachStep(t *testing.T) {
 }
 
 func TestANewCopyRepairsACommitThatCannotBeCompleted(t *testing.T) {
+	t.Parallel()
 	p := newPair(t)
 	p.sh(`echo 1 | tee a b c`)
 	f, err := p.fetch()
@@ -98,6 +100,7 @@ func (p *pair) cutAfter(bytes int64) {
 }
 
 func TestACutCopyIsResumedAndChangesNothing(t *testing.T) {
+	t.Parallel()
 	p := newPair(t)
 	p.random("a", 1<<20)
 	p.random("b", 7<<20)
@@ -137,12 +140,11 @@ func (p *pair) wrapRsync(pattern, script string) {
 }
 
 func TestAHangingRsyncFailsTheCopyAndDies(t *testing.T) {
-	defer func(old time.Duration) { patience = old }(patience)
 	for _, end := range []string{"--server", "-d*"} {
 		t.Run(end[1:2], func(t *testing.T) {
 			p := newPair(t)
 			p.wrapRsync(end, `echo $$ >$B/new; mv $B/new $B/pid; kill -STOP $$`)
-			for patience = 200 * time.Millisecond; disk.Missing(p.base + "/pid"); patience *= 2 {
+			for p.keeper.patience = 200 * time.Millisecond; disk.Missing(p.base + "/pid"); p.keeper.patience *= 2 {
 				p.expectFailure("no progress")
 			}
 			pid := p.sh(`cat "$B/pid"`)
@@ -158,6 +160,38 @@ func TestRsyncHasTheLowestPriority(t *testing.T) {
 	if got := p.sh(`sort -u "$B/seen"`); got != "19 500 best-effort: prio 7" {
 		t.Errorf("got %q", got)
 	}
+}
+
+func TestOnlyWhatARunningAppCausesIsForgiven(t *testing.T) {
+	partial := exec.Command("sh", "-c", "exit 23").Run()
+	const gone = "rsync: get_acl: sys_acl_get_file(f): No such file or directory (2)\n"
+	for _, c := range []struct {
+		sender bool
+		text   string
+		fails  bool
+	}{
+		{true, gone, false},
+		{false, partialSummary + "\n", false},
+		{false, gone + partialSummary + "\n", true},
+		{true, "file has vanished: \"f\"\nrsync: read errors mapping \"g\": No data available (61)\n", false},
+		{true, gone + "rsync: read errors mapping \"file has vanished: \": Input/output error (5)\n", true},
+	} {
+		said := complaints{sender: c.sender}
+		_, _ = said.Write([]byte(c.text))
+		if err := said.explain(partial); (err != nil) != c.fails {
+			t.Errorf("%+v: got %v", c, err)
+		}
+	}
+	if new(complaints).explain(partial) == nil {
+		t.Error("a silent failure passes")
+	}
+}
+
+func TestAFileThatRsyncSkipsFailsTheCopy(t *testing.T) {
+	p := newPair(t)
+	p.sh(`echo 12345 >f`)
+	p.wrapRsync("-d*", `set -- --max-size=1 "$@"`)
+	p.expectFailure(`"f": rsync does not find`)
 }
 
 func TestTheCauseOfAFailureIsTold(t *testing.T) {

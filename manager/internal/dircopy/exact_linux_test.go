@@ -22,6 +22,7 @@ func acl(user, group uint32) []byte {
 }
 
 func TestACopyIsExact(t *testing.T) {
+	t.Parallel()
 	p := newPair(t)
 	p.sh(`mkdir -p d/e/lost+found d.x empty ro lost+found; echo 1 >d/e/f; echo 2 >one; ln one d/two; echo 3 >ro/f; chmod 555 ro
 		ln -s /nowhere abs; ln -s ../../.. d/up; mkfifo fifo; truncate -s 8M holes; echo >>holes; echo >.regent-stamp-other`)
@@ -65,6 +66,7 @@ func TestACopyIsExact(t *testing.T) {
 }
 
 func TestOnlyChangesAreFetched(t *testing.T) {
+	t.Parallel()
 	p := newPair(t)
 	p.sh(`mkdir d; echo >d/f; ln d/f g`)
 	p.random("large", 2<<20)
@@ -91,6 +93,7 @@ func TestOnlyChangesAreFetched(t *testing.T) {
 }
 
 func TestTopOnlyWithoutAStamp(t *testing.T) {
+	t.Parallel()
 	p := newPair(t)
 	p.sh(`echo >f`)
 	p.copy()
@@ -158,8 +161,9 @@ func TestAYoungFileIsComparedAgain(t *testing.T) {
 }
 
 func TestRenamedFilesAreNotMissed(t *testing.T) {
+	t.Parallel()
 	p := newPair(t)
-	p.sh(`mkdir new cur; echo old >old0`)
+	p.sh(`mkdir new cur; echo old >old0; mkdir dir; cp -p old0 dir/twin`)
 	p.copy()
 	p.sh(`echo mail >new/1; echo >gone; mkdir -p tmp/sub; echo x >tmp/sub/f; echo >kind`)
 	once := sync.OnceFunc(func() { p.sh(`mv new/1 cur/1; rm gone kind; mv tmp final; mkdir kind; echo >kind/f`) })
@@ -175,6 +179,7 @@ func TestRenamedFilesAreNotMissed(t *testing.T) {
 			p.sh(`mv old* "$(echo old*)0"`)
 		}
 	}
+	p.sh(`rm -r dir; echo >dir`)
 	p.copy()
 	p.sh(`grep old "$T"/old*`)
 	p.request.Last = true
@@ -183,7 +188,23 @@ func TestRenamedFilesAreNotMissed(t *testing.T) {
 	p.copyExactly()
 }
 
+func TestADirectoryThatBecomesAFileDuringACopy(t *testing.T) {
+	t.Parallel()
+	p := newPair(t)
+	p.sh(`mkdir d; echo 1 >d/f`)
+	p.copy()
+	p.sh(`touch d`)
+	once := sync.OnceFunc(func() { p.sh(`mv d e; echo >d`) })
+	p.onFrame = func(kind frameKind) {
+		if kind == rsyncFrame {
+			once()
+		}
+	}
+	p.copyExactly()
+}
+
 func TestAWalkNoticesARenameBehindIt(t *testing.T) {
+	t.Parallel()
 	p := newPair(t)
 	p.sh(`mkdir cur new; echo >new/1`)
 	root, err := resolve(p.source, false)
@@ -201,6 +222,7 @@ func TestAWalkNoticesARenameBehindIt(t *testing.T) {
 }
 
 func TestDatabasesAreFound(t *testing.T) {
+	t.Parallel()
 	p := newPair(t)
 	for name, kind := range map[string]string{"any.name": "SQLite", "PG_VERSION": "PostgreSQL", "ibdata1": "MariaDB"} {
 		p.sh(`rm -rf d; mkdir d; truncate -s 4096 a; printf 'SQLite format 3' >d/` + name + `; truncate -s 4096 d/*`)
@@ -221,6 +243,7 @@ func TestDatabasesAreFound(t *testing.T) {
 }
 
 func TestAGoAppKeepsTheLocksOfItsDatabase(t *testing.T) {
+	t.Parallel()
 	p := newPair(t)
 	p.sh(`printf 'SQLite format 3' >db; truncate -s 4096 db`)
 	f, err := os.OpenFile(p.source+"/db", os.O_RDWR, 0)

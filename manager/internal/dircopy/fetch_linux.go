@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"sync"
 	"time"
 
 	"github.com/regent/regent/internal/async"
@@ -16,7 +17,7 @@ import (
 const passesMax = 4
 
 // patience is how long a copy may make no progress on either end.
-var patience = 25 * time.Second
+const patience = 25 * time.Second
 
 // Fetched is a whole copy that is safely on the disk, but not yet in the targets.
 type Fetched struct {
@@ -37,9 +38,11 @@ func (k *Keeper) Fetch(ctx context.Context, conn io.ReadWriter, r Request) (*Fet
 	watched, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	t := &talk{ctx: watched, conn: conn}
-	go watch(t, patience, cancel)
+	go watch(t, k.patience, cancel)
+	m := &meter{report: r.Progress, targets: len(r.Targets)}
+	defer m.silence()
 	result := &Fetched{keeper: k}
-	err := orFull(k.alone(watched, func() error { return k.fetchAll(t, r, result) }))
+	err := orFull(k.alone(watched, func() error { return k.fetchAll(t, r, m, result) }))
 	if errors.Is(err, ErrFull) {
 		_ = k.alone(ctx, func() error { return k.tidy(ctx, false) }) // Tidy tries again, and reports
 	}
@@ -73,9 +76,8 @@ func watch(t *talk, limit time.Duration, fail context.CancelCauseFunc) {
 	}
 }
 
-func (k *Keeper) fetchAll(t *talk, r Request, result *Fetched) error {
+func (k *Keeper) fetchAll(t *talk, r Request, m *meter, result *Fetched) error {
 	k.clean = false
-	m := &meter{report: r.Progress, targets: len(r.Targets)}
 	for i, target := range r.Targets {
 		if err := k.register(target.Path); err != nil {
 			return err
@@ -122,6 +124,8 @@ type fetch struct {
 	links    map[int64]step // by the holder's inode: all names of a file must be in one run of rsync
 	lent     map[int64]bool // the inodes with several names that are in the basis
 	vanished map[look]bool  // the files that the last pass has not got
+	skipped  entry          // a file that rsync has not delivered, although the next listing has it unchanged
+	skips    int            // how often in a row
 	written  unsynced       // in the stage
 
 	change   change
@@ -151,6 +155,9 @@ func (f *fetch) run(stampName string) error {
 			break
 		}
 	}
+	if f.skips == passesMax-1 && f.vanished[f.skipped.theirs.look()] {
+		return about(f.skipped.path, errors.New("rsync does not find this file on the owner"))
+	}
 	if f.question.Last && len(f.vanished) > 0 {
 		return errors.New("files keep vanishing on the owner, although the app has ended. Stop the program that changes them")
 	}
@@ -162,6 +169,7 @@ func (f *fetch) run(stampName string) error {
 
 // meter estimates the progress. Each target has an equal share.
 type meter struct {
+	reporting         sync.Mutex // guards report
 	report            func(bytes int64, percent int)
 	targets, finished int
 	bytes, percent    int64
@@ -176,9 +184,18 @@ func (m *meter) add(bytes int) {
 		share = min(100*m.got/m.expected, 99)
 	}
 	m.percent = max(m.percent, (100*int64(m.finished)+share)/int64(m.targets))
+	m.reporting.Lock()
+	defer m.reporting.Unlock()
 	if m.report != nil {
 		m.report(m.bytes, int(m.percent))
 	}
+}
+
+// silence ends the reports, because the goroutines of a failed copy may outlast Fetch.
+func (m *meter) silence() {
+	m.reporting.Lock()
+	defer m.reporting.Unlock()
+	m.report = nil
 }
 
 func (m *meter) finishTarget() {

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/disk"
@@ -30,12 +31,13 @@ type Keeper struct {
 	committed []change // since the last Tidy
 	clean     bool     // there is nothing to tidy
 
+	patience  time.Duration
 	interrupt func() error // lets a test end a commit between any two steps
 }
 
 // NewKeeper does no I/O. stateDir is a directory for this keeper alone, which it makes when it needs it.
 func NewKeeper(app policy.App, stateDir string) *Keeper {
-	return &Keeper{app: app, stateDir: stateDir, busy: make(chan struct{}, 1), interrupt: func() error { return nil }}
+	return &Keeper{app: app, stateDir: stateDir, busy: make(chan struct{}, 1), patience: patience, interrupt: func() error { return nil }}
 }
 
 func (k *Keeper) file(name string) string { return filepath.Join(k.stateDir, name) }

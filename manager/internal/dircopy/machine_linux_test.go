@@ -28,7 +28,7 @@ func rerun(t *testing.T, tests string, attr *syscall.SysProcAttr) {
 }
 
 func TestWithoutRoot(t *testing.T) {
-	const tests = "Exact|Memory|SetAside|EachStep|Resumed|Cause|Peer|Links|ReadOnlyParent"
+	const tests = "ACopyIsExact|Memory|SetAside|EachStep|Resumed|Cause|Peer|Links|ReadOnlyParent"
 	rerun(t, tests, &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 65534, Gid: 65534}})
 }
 

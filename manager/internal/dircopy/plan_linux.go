@@ -185,6 +185,10 @@ func (f *fetch) widerPlan(listing producer, add func(entry) error) error {
 		if isBelow(e.path, file) {
 			listed = entry{}
 		}
+		if e.theirs.exists() && e.theirs.sameFile(listed.theirs) && (f.skips == 0 || e.path == f.skipped.path) {
+			f.skipped = e
+			f.skips++
+		}
 		e.theirs = listed.theirs
 		e.step = stepFrom(e.ours, e.theirs)
 		if !e.theirs.exists() && !e.ours.exists() {
@@ -196,9 +200,14 @@ func (f *fetch) widerPlan(listing producer, add func(entry) error) error {
 
 // seal settles what is set aside, and makes the plan and the stage durable.
 func (f *fetch) seal() error {
+	replaced := "" // the last name that becomes a file, so that nothing can stay below it
 	err := f.plan.update(true, func(e *entry) error {
-		// The old file is better than none, if the app has renamed it faster than the passes could follow.
-		if e.step.needsRsync() || e.step == remove && !e.ours.isDir() && f.vanished[e.ours.look()] {
+		if e.step == place && !e.staged.isDir() {
+			replaced = e.path
+		}
+		if isBelow(e.path, replaced) {
+			e.step = remove
+		} else if f.hasEscaped(*e) {
 			e.step, e.theirs = keep, version{}
 		}
 		if e.step != remove {
@@ -229,6 +238,15 @@ func (f *fetch) seal() error {
 		}
 	}
 	return nil
+}
+
+// hasEscaped reports whether the app may have renamed a file faster than the passes could follow.
+// Then the old file is better than none.
+func (f *fetch) hasEscaped(e entry) bool {
+	if e.step == remove {
+		return !e.ours.isDir() && f.vanished[e.ours.look()]
+	}
+	return e.step.needsRsync()
 }
 
 // checkChangeable finds what would stop a commit halfway.

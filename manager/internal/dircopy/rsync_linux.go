@@ -5,7 +5,6 @@ package dircopy
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -97,6 +96,7 @@ func clientCommand(into dir, options ...string) *exec.Cmd {
 // rsync is one run on either end.
 type rsync struct {
 	cmd      *exec.Cmd
+	sender   bool
 	urgent   bool
 	connect  func(socket *os.File)                 // gives the command its end of the stream
 	received func(bytes int)                       // may be nil
@@ -115,7 +115,7 @@ func (r rsync) run(t *talk) (failed, broken error) {
 	_ = unix.SetNonblock(pair[0], true) // can't fail for a new socket
 	near, far := os.NewFile(uintptr(pair[0]), "rsync"), os.NewFile(uintptr(pair[1]), "rsync")
 	defer release(near)
-	var said complaints
+	said := complaints{sender: r.sender}
 	r.cmd.Stderr = &said
 	r.connect(far)
 	p, err := start(ctx, r.cmd)
@@ -211,53 +211,4 @@ func noteActivity(ctx context.Context, t *talk, p *process) {
 			t.steps.Add(1)
 		}
 	}
-}
-
-// complaints keeps the first line of rsync's errors that is not about a vanished file.
-type complaints struct {
-	line  []byte
-	cause string
-}
-
-func (c *complaints) Write(p []byte) (int, error) {
-	for piece := range bytes.Lines(p) {
-		if c.cause != "" || len(c.line) > 64<<10 {
-			break
-		}
-		c.line = append(c.line, piece...)
-		if !bytes.HasSuffix(piece, []byte("\n")) {
-			break
-		}
-		if !bytes.Contains(c.line, []byte(" has vanished: ")) {
-			c.cause = shortLine(string(c.line))
-		}
-		c.line = c.line[:0]
-	}
-	return len(p), nil
-}
-
-func (c *complaints) explain(err error) error {
-	const filesVanished = 24
-	exit, exited := errors.AsType[*exec.ExitError](err)
-	switch {
-	case err == nil || exited && exit.ExitCode() == filesVanished:
-		return nil
-	case c.cause == "":
-		return fmt.Errorf("rsync: %w", err)
-	case c.endsWith(unix.ENOSPC):
-		return unix.ENOSPC
-	case c.endsWith(unix.EDQUOT):
-		return unix.EDQUOT
-	}
-	return errors.New("rsync: " + strings.TrimPrefix(c.cause, "rsync: "))
-}
-
-// blamesPeer reports whether only the other end knows the cause.
-func (c *complaints) blamesPeer() bool {
-	texts := []string{"connection unexpectedly closed", "did not see server greeting", "see previous errors"}
-	return slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(c.cause, text) })
-}
-
-func (c *complaints) endsWith(code unix.Errno) bool {
-	return strings.HasSuffix(c.cause, fmt.Sprintf(" (%d)", int(code)))
 }

@@ -155,6 +155,6 @@ func (s Source) runDaemon(t *talk, root *os.File, urgent bool) error {
 	cmd.Dir = "/"
 	cmd.ExtraFiles = []*os.File{root}
 	connect := func(socket *os.File) { cmd.Stdin, cmd.Stdout = socket, socket }
-	_, broken := rsync{cmd: cmd, urgent: urgent, connect: connect}.run(t) // the standby reports the daemon's errors
+	_, broken := rsync{cmd: cmd, sender: true, urgent: urgent, connect: connect}.run(t) // the standby reports the daemon's errors
 	return broken
 }

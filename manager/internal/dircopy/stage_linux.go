@@ -229,7 +229,7 @@ func (f *fetch) noteArrival(e *entry) (err error) {
 	if staged.kind() != e.theirs.kind() {
 		return d.removeAll(f.talk.ctx, name)
 	}
-	if staged.isRegular() && staged.look() != e.theirs.look() {
+	if staged.mode != e.theirs.mode || staged.isRegular() && staged.look() != e.theirs.look() {
 		e.theirs.traits |= fresh // it is not the listed version, which may come back with its directory
 	}
 	e.step, e.staged = place, staged

@@ -55,6 +55,7 @@ var notRun = map[string]string{
 	"make chaos-pauses": "a part of make chaos",
 	"make bench-run":    "a part of make bench",
 	"make bench-units":  "a part of make bench",
+	"make bench-copies": "a part of make bench",
 	"make package":      "CI runs it as a part of make installation",
 	"make pictures":     "CI runs the same tests without writing: make screens",
 	"make freeze":       "make test runs the same tests without writing",

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/regent/regent/internal/policy/copying"
 	"github.com/regent/regent/internal/policy/missed"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
@@ -206,6 +207,7 @@ func sanitizeApps(in []machine.AppHeartbeat) (apps []machine.AppHeartbeat) {
 			a.Data.State, a.Data.Problem = labelOrEmpty(a.Data.State, idMax), truncateText(a.Data.Problem)
 			a.Fault, a.Data.Fault = labelOrEmpty(a.Fault, idMax), labelOrEmpty(a.Data.Fault, idMax)
 			a.Data.Holder = labelOrEmpty(a.Data.Holder, labelMax)
+			a.Data.Copy = sanitizeCopy(a.Data.Copy)
 			a.Crashes.Last.Cause.Kind = labelOrEmpty(a.Crashes.Last.Cause.Kind, idMax)
 			a.About = sanitizeAbout(a.About)
 			a.Survival.Killed = truncateText(a.Survival.Killed)
@@ -213,6 +215,16 @@ func sanitizeApps(in []machine.AppHeartbeat) (apps []machine.AppHeartbeat) {
 		}
 	}
 	return apps
+}
+
+func sanitizeCopy(r copying.Report) copying.Report {
+	r.Failure, r.Error = truncateAt(idMax, r.Failure), truncateText(r.Error)
+	r.Database.Kind, r.Database.Path = labelOrEmpty(r.Database.Kind, idMax), truncateText(r.Database.Path)
+	r.Aside = truncateText(r.Aside)
+	if r.Made < 0 || r.Made >= timeEnd {
+		r.Made = 0
+	}
+	return r
 }
 
 // labelOrEmpty returns s if it is short and printable ASCII, else "". Labels appear in logs, terminals and

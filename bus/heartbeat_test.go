@@ -15,6 +15,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/regent/regent/internal/policy/copying"
 	"github.com/regent/regent/internal/policy/fault"
 	"github.com/regent/regent/internal/policy/missed"
 	"github.com/regent/regent/internal/policy/stamp"
@@ -33,6 +34,9 @@ func fullBeat() machine.Heartbeat {
 		N: 17, Phase: machine.PhaseUp, Hidden: true, Full: true,
 		Digest: "sha256-3b1f", Files: "sha256-77aa", Spec: 41, Version: "1.0.0", Since: 1767366245123,
 		Apps: []machine.AppHeartbeat{
+			{App: "copied", Round: copying.Round{ID: 9, Last: true}, LosesData: true, Data: stamp.Report{State: stamp.Fit, Copy: copying.Report{
+				Every: 60e9, Made: 1767366245123, Failure: copying.Full, Error: "no room", Database: copying.Database{Kind: "SQLite", Path: "/srv/a/db"}, Aside: "/srv/a.set-aside",
+			}}},
 			{App: "crashed", Crashes: machine.CrashReport{Last: status.Exit{Time: 1767366245123, Status: 1, Reason: "ended"}, Down: true, Restarts: 2}},
 			{App: "data", Data: stamp.Report{State: stamp.Unfit, Problem: "/srv/a is old", IsCopy: true, Lag: 2e9, Since: 3, Start: 4, Age: 5e9, Blank: 1}},
 			{App: "failed", Started: true, Type: policy.Permanent, Unable: status.StandingFailed, Retry: true, Error: "exit status 1: \"no\" <disk>", Fault: fault.CrashLoop, Epoch: 3},

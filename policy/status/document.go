@@ -149,7 +149,7 @@ func (d *Document) shortenTexts() {
 			texts = append(texts, &a.LastExit.Reason)
 		}
 		for j := range a.Candidates {
-			texts = append(texts, &a.Candidates[j].Error)
+			texts = append(texts, &a.Candidates[j].Error, &a.Candidates[j].Copy.Error)
 		}
 	}
 	for _, n := range d.Nodes {

@@ -187,6 +187,9 @@ func (k keeping) progress() copying.Progress {
 		}
 		isDone := true
 		for _, b := range k.kept {
+			if k.head.claim == nil && !b.data.Holds { // its standbys hear only the rounds of its owner and its holder
+				continue
+			}
 			theirs := m.dataOn(b, n).Copy
 			isDone = isDone && (theirs.Round == round.ID || !copying.Works(theirs))
 			p.Bytes += theirs.Bytes

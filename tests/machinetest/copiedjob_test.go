@@ -1,0 +1,44 @@
+package machinetest
+
+import (
+	"testing"
+	"time"
+
+	"github.com/regent/regent/internal/policy/copying"
+	"github.com/regent/regent/internal/policy/stamp"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/node"
+)
+
+// The service db runs on n1. Its job myapp has last run on n3.
+func TestAShutdownWaitsOnlyForTheDataThatItsNodeHolds(t *testing.T) {
+	c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)))
+	c.apps = append(c.apps, startedAtBoot(distributedApp(specOf("db", "n1", "n2", "n3"))))
+	c.apps[0].Spec.Schedule = policy.Schedule{Cron: "@daily"}
+	for i := range c.apps {
+		c.apps[i].HasData, c.apps[i].Spec.Together = true, []policy.App{"db", "myapp"}
+	}
+	holders := map[policy.App]node.Name{"db": "n1@h", "myapp": "n3@h"}
+	doRounds := func(n *testNode) {
+		for _, a := range n.m.Status().Apps {
+			r := stamp.Report{State: stamp.Fit, IsCopy: true, Since: 1, Start: 1, Holder: holders[a.Name], Holds: holders[a.Name] == n.name}
+			r.Copy = copying.Report{Every: policy.Duration(time.Minute), Round: a.CopyRound.ID}
+			n.step(machine.DataChecked{App: a.Name, Report: r})
+		}
+	}
+	for _, n := range c.nodes {
+		n.boot()
+		doRounds(n)
+	}
+	c.run(10 * time.Second)
+	c.node("n3").call(machine.Command{Verb: machine.VerbShutdown})
+	c.run(time.Second)
+	if c.node("n3").m == nil {
+		t.Fatal("n3 has not waited for a copy of the job's data")
+	}
+	doRounds(c.node("n1"))
+	doRounds(c.node("n2"))
+	c.run(time.Second)
+	c.wantInTrace("n3 exit 0")
+}

@@ -48,7 +48,7 @@ func (w *site) runsOn(m *machine) {
 // waitsOn waits until a machine is the only one left. It must neither start the app nor take the address.
 func (w *site) waitsOn(m *machine, why string) {
 	w.t.Helper()
-	m.awaits(w.t, "sudo regent status | grep 'waits for its data'", why)
+	m.awaits(w.t, "sudo regent status | grep -E 'waits for (its data|regent@)'", why)
 	equal(w.t, "the unit and the address on "+m.name, m.run(w.t, "sudo systemctl is-active nginx || ip -o address show to 10.0.0.9"), "inactive")
 }
 

@@ -22,7 +22,7 @@ func TestRestoreOfTheNightlyBackup(t *testing.T) {
 	for _, m := range []*machine{a, b, c} {
 		m.asRoot(t, "dpkg -i *.deb; install -d -o www-data /mnt/backup")
 	}
-	a.run(t, "cat >cluster.yaml; sudo regent init cluster.yaml", twoMachines+w.config+job)
+	a.run(t, "cat >cluster.yaml; sudo regent init cluster.yaml", twoMachines+strings.Replace(w.config, "copy_every: 1m", "copy_every: 5s", 1)+job)
 	for _, m := range []*machine{b, c} {
 		m.run(t, "sudo regent join", a.run(t, "sudo regent invite 2>/dev/null"))
 	}
@@ -36,10 +36,10 @@ func TestRestoreOfTheNightlyBackup(t *testing.T) {
 	w.write(b, "after-the-backup")
 	w.isCopiedTo(a)
 
-	b.asRoot(t, "regent stop web; rm -r /srv/www")
+	b.asRoot(t, "regent stop web; rm -r /srv/www; systemctl restart regent") // so b knows at once that its data is gone
 	a.asRoot(t, "rm -r /srv/www; tar -C /srv -xf $(ls -t /mnt/backup/www-* | head -n 1)")
 	contains(t, a.run(t, "sudo regent start web || echo status $?"), "status 1") // its words depend on whether a has looked already
-	w.waitsOn(a, "The current data was last on regent@b")
+	w.waitsOn(a, "waits for regent@b, which has its latest data")
 	a.awaits(t, "sudo regent why web", "regent accept web")
 
 	a.run(t, "sudo regent accept web --on regent@a --yes")

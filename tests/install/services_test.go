@@ -118,6 +118,7 @@ func (c *cluster) addDataAndBackup(t *testing.T, config string) {
 	contains(t, c.a.run(t, "sudo regent trigger backup --wait 2>&1"), "has succeeded on regent@b")
 
 	t.Log("a starts on its backup")
+	c.a.asRoot(t, "regent takeover web --to regent@a")
 	c.a.asRoot(t, "regent stop web; rm -r /srv/www; tar -C /srv -xf /mnt/backup/www-*.tar.gz; regent accept web --on regent@a --yes; regent start web")
 	w.rows = w.rows[:1]
 	w.runsOn(c.a)

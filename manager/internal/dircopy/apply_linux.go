@@ -43,6 +43,11 @@ func (a *applier) subtree(e entry) (stays bool, err error) {
 	if err := a.keeper.interrupt(); err != nil {
 		return false, err
 	}
+	if e.step != keep && e.origin == foreign && e.ours.isDir() && e.path != top {
+		if err := a.setDirAside(e); err != nil {
+			return false, about(e.path, err)
+		}
+	}
 	if e.step == place && e.staged.isDir() {
 		if err := a.placeDir(e); err != nil {
 			return false, about(e.path, err)

@@ -128,6 +128,7 @@ type fetch struct {
 	skips    int            // how often in a row
 	written  unsynced       // in the stage
 
+	families families // only if the target is unique
 	change   change
 	database Database
 }
@@ -139,6 +140,11 @@ func (f *fetch) run(stampName string) error {
 			return err
 		}
 		_ = os.Remove(string(f.former)) // there may be none
+	}
+	if f.unique {
+		if err := f.findFamilies(); err != nil {
+			return err
+		}
 	}
 	for pass, plan := 1, f.firstPlan; ; pass, plan = pass+1, f.widerPlan {
 		if err := f.makePlan(plan); err != nil {

@@ -146,6 +146,9 @@ func (f *fetch) firstPlan(listing producer, add func(entry) error) error {
 			last.theirs = version{}
 		}
 		e.decide(last)
+		if e.step == compare && f.families.of(e.path) != "" { // the copy needs a file of its own
+			e.step = transfer
+		}
 		if e.sumSuffices(last) {
 			e.step = f.stepBySum(e)
 		}
@@ -200,6 +203,9 @@ func (f *fetch) widerPlan(listing producer, add func(entry) error) error {
 
 // seal settles what is set aside, and makes the plan and the stage durable.
 func (f *fetch) seal() error {
+	if err := f.judgeFamilies(); err != nil {
+		return err
+	}
 	replaced := "" // the last name that becomes a file, so that nothing can stay below it
 	err := f.plan.update(true, func(e *entry) error {
 		if e.step == place && !e.staged.isDir() {
@@ -219,7 +225,7 @@ func (f *fetch) seal() error {
 		if err := f.checkChangeable(*e); err != nil {
 			return about(e.path, err)
 		}
-		if f.wouldBeLost(*e) {
+		if f.families[f.families.of(e.path)] || f.wouldBeLost(*e) {
 			e.origin = foreign
 		} else {
 			e.origin = copied

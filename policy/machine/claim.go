@@ -76,7 +76,7 @@ func (m *Machine) mayClaim(a *app) bool {
 		return m.lender(a) == m.cfg.Self
 	case m.heldOn(a) != "":
 		return m.heldOn(a) == m.cfg.Self
-	case m.candidate(a, rec.Next.Node) && m.nextGoesFirst(a), m.awaitsStart(a), m.awaitsLeaseOfOthers(a):
+	case m.candidate(a, rec.Next.Node) && m.nextGoesFirst(a), m.awaitsStart(a), m.awaitsLeaseOfOthers(a), m.awaitsSecondLook(a):
 		return false
 	}
 	if holder := m.keepingOf(a).firstChoice(); holder != "" {

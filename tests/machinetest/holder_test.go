@@ -215,3 +215,25 @@ func TestAJobStartsBesideAServiceWhoseNodeHasLeftTheList(t *testing.T) {
 	g.order("n2", everywhere(machine.VerbStart, "myapp"), "ok")
 	g.wantOn("n1")
 }
+
+// Redis writes its file when it stops, which is just before its first start as an app.
+func TestAFirstStartWaitsForASecondLookOfABetterNode(t *testing.T) {
+	withAndWithout(t, "files that come late", func(t *testing.T, filesCome bool) {
+		c := clusterWith(t, distributedApp(myappSpec))
+		c.apps[0].HasData = true
+		for i, blank := range []int{1, 0, 0} {
+			c.nodes[i].boot()
+			c.nodes[i].findsData(stamp.Report{State: stamp.Fit, Blank: blank})
+		}
+		c.run(10 * time.Second)
+		c.node("n2").call(startInCluster)
+		c.run(2 * time.Second)
+		want := "n2"
+		if filesCome {
+			c.node("n1").findsData(stamp.Report{State: stamp.Fit})
+			want = "n1"
+		}
+		c.run(2 * time.Second)
+		c.wantInTrace(want + " START myapp normal from= epoch=1")
+	})
+}

@@ -6,6 +6,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/internal/fitness"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
 // A rehearsal is two takeovers: to a standby, and back. The node that had the app gives both commands, and package rehearsal
@@ -140,8 +141,14 @@ func (m *Machine) overrulingNode(a *app) node.Name {
 
 // refuseByProblem keeps a takeover from stopping an app for a start that would fail. An app without an owner is tried all the same.
 func (m *Machine) refuseByProblem(a *app, c *call) *Refusal {
-	if owner := m.liveOwner(a); c.Problem != "" && owner != "" {
-		return refuse(RefuseUnfit, "%s stays on %s, because %s is not ready to take over: %s", a.App, owner, m.cfg.Self, c.Problem)
+	problem := c.Problem
+	for _, r := range m.remarks {
+		if r.Kind == status.RemarkPortTaken && m.isAboutGroup(r, a) && !c.Trial && !c.Returns {
+			problem = cmp.Or(problem, r.Text)
+		}
+	}
+	if owner := m.liveOwner(a); problem != "" && owner != "" {
+		return refuse(RefuseUnfit, "%s stays on %s, because %s is not ready to take over: %s", a.App, owner, m.cfg.Self, problem)
 	}
 	return nil
 }

@@ -136,6 +136,8 @@ func (d *Document) previewTakeover(p *Preview, a *App, to node.Name) {
 		p.Refusal = fmt.Sprintf("%s is not in the list of %s", to, a.Name)
 	case a.Candidates[i].Standing.Unable() && a.Candidates[i].Standing != StandingIncomplete:
 		p.Refusal = OneLine(fmt.Sprintf("%s can't take over: %s", to, d.standingText(a.Candidates[i])))
+	case d.isPortTaken(a, to) && a.Node != "":
+		p.Refusal = fmt.Sprintf("%s can't take over: %s", to, portTakenWords)
 	case a.Candidates[i].Rehearsal.Failed():
 		p.Refusal = fmt.Sprintf("%s can't take over: it has failed its rehearsal. %s", to, phrase.AfterFailedRehearsal(a.Name, to))
 	default:

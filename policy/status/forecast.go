@@ -158,6 +158,8 @@ func (d *Document) failOverApp(a *App, all []Forecast, load map[node.Name]int, w
 		f.Reason = OneLine(c.words())
 	} else if c.Rehearsal.Failed() {
 		f.Reason = "it has failed its rehearsal: " + OneLine(c.Rehearsal.Failure)
+	} else if d.isPortTaken(a, next) {
+		f.Reason = portTakenWords
 	}
 	if first := a.choose(load, without, Candidate.mayClaim); first != next {
 		f.TriesFirst = first
@@ -213,7 +215,7 @@ func (d *Document) whyStranded(a *App, of node.Name) (reason string, cause polic
 func (d *Document) Successor(a *App) node.Name {
 	head, load, owner := d.head(a), d.load(), []node.Name{a.Node}
 	takes := func(c Candidate) bool {
-		return (c.isReady() || c.Standing == StandingIncomplete) && !c.Rehearsal.Failed()
+		return (c.isReady() || c.Standing == StandingIncomplete) && !c.Rehearsal.Failed() && !d.isPortTaken(a, c.Node)
 	}
 	return cmp.Or(head.withCompleteData().choose(load, owner, takes), head.choose(load, owner, takes))
 }

@@ -166,6 +166,10 @@ func (d *Document) row(a *App, f Forecast, now time.Time) Row {
 	own := d.appTroubles(a)
 	r := Row{App: a, Tone: ToneOf(own...), Seats: d.seats(a, f.Then)}
 	r.Progress = cmp.Or(a.insteadOfRunning(own), strings.NewReplacer("_", " ", ",", ", ").Replace(a.StateText(now)))
+	if a.insteadOfRunning(own) != "" { // Since is the app's start, and not that of its trouble
+		r.App = new(*a)
+		r.Since = 0
+	}
 	if a.State == AppStarting || a.State == AppStopping || a.State == AppRunning && a.Paused && r.Tone == Normal {
 		r.Tone = Warning
 	}
@@ -238,6 +242,8 @@ func (d *Document) seats(a *App, next node.Name) (seats []Seat) {
 			}
 		} else if c.Rehearsal.Failed() && !s.Owns {
 			s.Obstacle = "it has failed its rehearsal"
+		} else if d.isPortTaken(a, c.Node) && !s.Owns {
+			s.Obstacle = portTakenWords
 		}
 		seats = append(seats, s)
 	}

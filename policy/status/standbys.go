@@ -82,3 +82,12 @@ func (d *Document) pastText(a *App, c Candidate) string {
 func (c Candidate) RepeatsRehearsal() bool {
 	return c.Standing == StandingFailed && c.Rehearsal.Failed() && strings.HasPrefix(OneLine(c.Error), c.Rehearsal.Failure[:min(len(c.Rehearsal.Failure), 200)])
 }
+
+const portTakenWords = "another program has a port of the app there"
+
+// isPortTaken covers the app's whole group.
+func (d *Document) isPortTaken(a *App, on node.Name) bool {
+	return slices.ContainsFunc(d.FindNode(on).Remarks, func(r Remark) bool {
+		return r.Kind == RemarkPortTaken && slices.Contains(a.group(), r.App)
+	})
+}

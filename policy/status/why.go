@@ -73,7 +73,7 @@ type WhyMoment struct {
 func (d *Document) Explain(a *App) Why {
 	w := Why{Schema: Schema, App: a.Name, Now: a.sentence(), Rule: a.rule(d), Candidates: []WhyNode{}, History: []WhyMoment{}, What: a.What}
 	w.LastExit, w.Survives, w.zone = a.LastExit, a.survivalText(), d.Zone
-	if a.Since != 0 {
+	if a.Since != 0 && !a.isInterrupted() {
 		w.Now += ", since " + d.TimeText(a.Since)
 	}
 	if a.NextAttempt != 0 {
@@ -106,6 +106,9 @@ func (d *Document) explainNode(a *App, c Candidate) WhyNode {
 	}
 	if a.State == AppBackoff && c.Standing == StandingRuns {
 		text = "starts it again after a delay"
+	}
+	if c.isReady() && c.Node != a.Node && d.isPortTaken(a, c.Node) {
+		text = portTakenWords
 	}
 	if c.LagWords() != "" && d.Copier(a) == phrase.ByUser {
 		text += "; its data is " + c.LagWords()

@@ -74,6 +74,6 @@ func TakenText(taken []Socket) string {
 	if len(ports) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("another program has the port %s, so the app could not listen there. Stop that program. To find it, run on that machine: ss -tulpn",
+	return fmt.Sprintf("another program has the port %s, so the app could not listen there. Stop that program, or give it another port. To find it, run on that machine: ss -tulpn",
 		strings.Join(slices.Compact(ports), " and "))
 }

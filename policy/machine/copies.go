@@ -132,13 +132,22 @@ func (k keeping) leaves() bool {
 	case head.rec == nil || !m.lease.Valid(m.now):
 		return false
 	case m.phase == PhaseClosing:
-		return hasClaim || slices.ContainsFunc(k.kept, func(b *app) bool { return b.data.Holds })
+		return hasClaim || slices.ContainsFunc(k.kept, k.stillHolds)
 	case !hasClaim || head.startedAgain():
 		return false
 	case slices.ContainsFunc(m.groupOrSelf(head), func(b *app) bool { return b.claim != nil && m.stopReason(b) != "" }):
 		return true
 	}
 	return k.hasEnded() && (!m.runnable(head) || !head.claim.allowsStart() && head.fitness.Failed())
+}
+
+// stillHolds is for a node that shuts down without a claim. It no longer looks at its data, so the other nodes must tell.
+func (k keeping) stillHolds(b *app) bool {
+	if !b.schedule().IsSet() && k.m.live(k.head.rec.Owner) && !k.m.owns(k.head) {
+		return false
+	}
+	isLater := func(_ *member, ab *AppHeartbeat) bool { return ab.Data.Since > b.data.Since }
+	return b.data.Holds && !k.m.anyReport(b, isLater)
 }
 
 func (k keeping) hasEnded() bool {
@@ -187,7 +196,7 @@ func (k keeping) progress() copying.Progress {
 		}
 		isDone := true
 		for _, b := range k.kept {
-			if k.head.claim == nil && !b.data.Holds { // its standbys hear only the rounds of its owner and its holder
+			if k.head.claim == nil && !k.stillHolds(b) { // its standbys hear only the rounds of its owner and its holder
 				continue
 			}
 			theirs := m.dataOn(b, n).Copy

@@ -17,6 +17,7 @@ type Source struct {
 	Round  Round
 	Every  time.Duration
 	Unfit  bool // the app could not start on what this node has
+	Trails bool // a worse standby has a newer copy. It would get the app after a loss, and a failback would restart it
 }
 
 const (
@@ -24,7 +25,8 @@ const (
 	doubtFor   = 3 * time.Second
 	doubtPause = 300 * time.Millisecond
 
-	retryMin = 5 * time.Second
+	retryMin   = 5 * time.Second
+	trailPause = time.Second
 
 	// A failed last copy has cost a restart of the app, so a drain or a failback must not try it again and again.
 	restMin = time.Minute
@@ -57,6 +59,8 @@ func (s *Schedule) DueAt(next Source) time.Duration {
 		return Never
 	case next.Final != 0 && next.Final != s.source.Final && next.Round.ID == 0 && s.failure == "":
 		return 0
+	case next.Trails && s.failure == "":
+		return min(s.due, s.began+trailPause)
 	case next.Unfit && s.failure == "":
 		return min(s.due, s.began+retryMin)
 	}

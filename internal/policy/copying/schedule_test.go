@@ -16,6 +16,7 @@ func TestWhatANewSourceChanges(t *testing.T) {
 		"nothing":           {change: func(*Source) {}, due: boot + time.Minute},
 		"another interval":  {change: func(s *Source) { s.Every = time.Hour }},
 		"the app has ended": {change: func(s *Source) { s.Final = 1 }},
+		"a newer copy":      {change: func(s *Source) { s.Trails = true }, due: boot + time.Second},
 		"the copy is gone":  {change: func(s *Source) { s.Unfit = true }, due: boot + 5*time.Second},
 		"an early round":    {change: func(s *Source) { s.Round = Round{ID: 1} }},
 		"the last round":    {change: func(s *Source) { s.Round = Round{ID: 1, Last: true} }, outdates: true},

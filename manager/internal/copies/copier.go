@@ -69,6 +69,12 @@ func (c *Copier) wake() { async.Offer(c.changed, struct{}{}) }
 func (c *Copier) source(r stamp.Record, own stamp.Report) copying.Source {
 	st, holder := c.node.Status(), own.Holder
 	s := copying.Source{Every: c.present().Every, Round: appIn(st, c.app).CopyRound, Unfit: own.State == stamp.Unfit}
+	for _, worse := range slices.Backward(appIn(st, c.app).Candidates) {
+		if worse.Node == c.node.Self {
+			break
+		}
+		s.Trails = s.Trails || own.Incomplete && worse.Node != holder && worse.Copy.Made > own.Copy.Made
+	}
 	for _, e := range r.Dirs {
 		s.Since, s.Final = max(s.Since, e.Since), max(s.Final, e.Final)
 	}

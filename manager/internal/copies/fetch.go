@@ -82,14 +82,27 @@ func (a *attempt) try(ctx context.Context) error {
 	if err := a.makeVolumes(ctx, own); err != nil {
 		return err
 	}
-	if err := a.copy(ctx); err != nil || !a.source.Round.Last {
+	return a.judge(ctx, a.copy(ctx))
+}
+
+// judge returns the result of an attempt. The slower standby of a move sees the app start elsewhere, which is no failure.
+func (a *attempt) judge(ctx context.Context, failure error) error {
+	if failure == nil && !a.source.Round.Last {
+		return nil
+	}
+	own, report, err := a.see(ctx)
+	now := a.Copier.source(own.Record, report)
+	switch {
+	case err != nil:
 		return err
+	case now.Since != a.source.Since:
+		return errOvertaken
+	case failure != nil || report.State == stamp.Fit && !report.Incomplete:
+		return failure
+	case now.Round != a.source.Round:
+		return errOvertaken
 	}
-	_, report, err = a.see(ctx)
-	if err == nil && (report.State != stamp.Fit || report.Incomplete) {
-		return fmt.Errorf("the app has left no final stamp on %s. See the log of that node", a.source.Holder)
-	}
-	return err
+	return fmt.Errorf("the app has left no final stamp on %s. See the log of that node", a.source.Holder)
 }
 
 func (a *attempt) see(ctx context.Context) (stamps.Sight, stamp.Report, error) {

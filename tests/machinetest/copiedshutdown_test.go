@@ -42,3 +42,32 @@ func TestAShutdownWaitsOnlyForTheDataThatItsNodeHolds(t *testing.T) {
 	c.run(time.Second)
 	c.wantInTrace("n3 exit 0")
 }
+
+// Another app keeps n1 up while myapp starts on n2. Like a real node, n1 no longer looks at its data by then.
+func TestAShutdownAsksForNoCopyOfAnAppThatHasMoved(t *testing.T) {
+	c := clusterWith(t, startedAtBoot(distributedApp(specOf("myapp", "n1", "n2"))))
+	c.apps = append(c.apps, startedAtBoot(distributedApp(specOf("other", "n1", "n2"))))
+	for i := range c.apps {
+		c.apps[i].HasData, c.apps[i].Spec.Timeout = true, 0
+	}
+	finds := func(n *testNode, app int, holder node.Name) {
+		a := n.m.Status().Apps[app]
+		r := stamp.Report{State: stamp.Fit, IsCopy: true, Since: 1, Start: 1, Holder: holder, Holds: holder == n.name}
+		r.Copy = copying.Report{Every: policy.Duration(time.Minute), Round: a.CopyRound.ID}
+		n.step(machine.DataChecked{App: a.Name, Report: r})
+	}
+	for _, n := range c.nodes {
+		n.boot()
+		finds(n, 0, "n1@h")
+		finds(n, 1, "n1@h")
+	}
+	c.run(10 * time.Second)
+	c.node("n1").call(machine.Command{Verb: machine.VerbShutdown})
+	for app := range c.apps {
+		for _, holder := range []node.Name{"n1@h", "n1@h", "n2@h", "n2@h"} { // two rounds, and two looks after the start
+			c.run(time.Second)
+			finds(c.node("n2"), app, holder)
+		}
+	}
+	c.wantInTrace("n1 exit 0")
+}

@@ -4,9 +4,9 @@ package install
 
 import (
 	"flag"
-	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/regent/regent/internal/testkit/wait"
 )
@@ -91,6 +91,7 @@ var plannedMoves = []struct {
 
 // TestCopiesThroughPlannedMoves moves nginx and an app on SQLite, while clients write to both.
 func TestCopiesThroughPlannedMoves(t *testing.T) {
+	const hangs = 20 * time.Second // a move takes about one second, even on a busy machine
 	t.Parallel()
 	c := bootCluster(t, "nginx")
 	files := c.startUploads(t, "{"+uploadsApp+", copy_every: 5s, restart: {max: 1, within: 1m}}"+rowsApp)
@@ -103,7 +104,11 @@ func TestCopiesThroughPlannedMoves(t *testing.T) {
 			c.runsOn(t, machines...)
 			var gaps []string
 			for _, u := range []*uploader{files, rows} {
-				gaps = append(gaps, fmt.Sprint(u.gap(t)))
+				gap := u.gap(t)
+				if gap > hangs {
+					t.Fatalf("%s: %s was down for %v", move.name, u.url, gap)
+				}
+				gaps = append(gaps, gap.String())
 				fresh := u.all()[checked[u]:]
 				u.serves(t, fresh)
 				checked[u] += len(fresh)

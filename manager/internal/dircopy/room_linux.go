@@ -58,7 +58,7 @@ func guardDisk(ctx context.Context, d dir, p *process) (err error) {
 		}
 	}()
 	first := roomOf(d)
-	free, began, paused := first.free, time.Now(), false
+	free, began, hasPaused := first.free, time.Now(), false
 	var disk pace.Disk
 	for {
 		select {
@@ -84,13 +84,12 @@ func guardDisk(ctx context.Context, d dir, p *process) (err error) {
 			syncing = make(chan error, 1)
 			go func(result chan<- error) { result <- unix.Syncfs(int(d)) }(syncing)
 		}
-		behind := disk.Pauses()
-		if behind && !paused {
+		if disk.Pauses() {
+			hasPaused = true
 			p.signal(unix.SIGSTOP)
-		} else if paused && !behind {
+		} else if hasPaused { // again and again: a child that is forked during a short pause gets only the SIGSTOP
 			p.signal(unix.SIGCONT)
 		}
-		paused = behind
 	}
 }
 

@@ -189,7 +189,8 @@ func (a *attempt) choose(ctx context.Context, o offer) (wanted choice, targets [
 			return wanted, nil, err
 		}
 		wanted.Dirs = append(wanted.Dirs, i)
-		targets = append(targets, dircopy.Target{Path: place.Path, Unique: r.Unique})
+		ownStamp := own.Found[r.Dir].Stamp.Node == a.node.Self
+		targets = append(targets, dircopy.Target{Path: place.Path, Unique: r.Unique, OwnStamp: ownStamp})
 	}
 	return wanted, targets, nil
 }

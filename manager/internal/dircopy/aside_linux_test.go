@@ -40,6 +40,7 @@ func TestAFormerOwnerSetsAsideOnlyWhatCameAfterItsStamp(t *testing.T) {
 	p.copy()
 	p.must(p.keeper.Settle(t.Context()))
 	p.sh(`cd "$T"; echo 2 | tee a c; echo final >.regent-stamp-web`)
+	p.request.Targets[0].OwnStamp = true
 	p.sh(`echo 3 | tee a b; echo 4 >"$T/deployed"`)
 	_, err := p.fetch() // changes ctimes
 	p.must(err)
@@ -47,6 +48,7 @@ func TestAFormerOwnerSetsAsideOnlyWhatCameAfterItsStamp(t *testing.T) {
 	p.copyExactly("deployed=4")
 
 	p.must(p.keeper.Settle(t.Context())) // the app does not start
+	p.request.Targets[0].OwnStamp = false
 	p.sh(`rm a; echo 5 >b`)
 	p.copyExactly()
 }
@@ -58,4 +60,12 @@ func TestADamagedRecordLosesNothing(t *testing.T) {
 	p.copy()
 	p.sh(`echo 2 >"$T/a"; truncate -s 9 "$B"/state/*.record`)
 	p.copyExactly("a=2")
+}
+
+func TestTheStampOfAUsersOwnCopyCoversNoFile(t *testing.T) {
+	t.Parallel()
+	p := newPair(t)
+	p.sh(`mkdir -p "$T"; echo 1 >"$T/only-here"`)
+	p.sh(`echo 2 | tee f .regent-stamp-web; cp -a . "$T"`)
+	p.copyExactly("only-here=1")
 }

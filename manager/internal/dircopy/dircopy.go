@@ -32,8 +32,9 @@ type Source struct {
 
 // Target is a directory of a standby.
 type Target struct {
-	Path   string
-	Unique bool // any of its files may exist nowhere else
+	Path     string
+	Unique   bool // any of its files may exist nowhere else
+	OwnStamp bool // this node has written its stamp, as the owner
 }
 
 // Request describes one copy.

@@ -89,7 +89,7 @@ func (k *Keeper) fetchAll(t *talk, r Request, m *meter, result *Fetched) error {
 		f := fetch{
 			site: s, talk: t, meter: m, files: scanner{advance: t.advance},
 			question: question{Source: i, Sources: len(r.Targets), Last: r.Last},
-			unique:   target.Unique, numericIDs: r.NumericIDs,
+			unique:   target.Unique, ownStamp: target.OwnStamp, numericIDs: r.NumericIDs,
 			change: change{Path: target.Path},
 		}
 		err = f.run(ownPrefix + string(k.app))
@@ -114,11 +114,12 @@ func (k *Keeper) fetchAll(t *talk, r Request, m *meter, result *Fetched) error {
 // fetch is the part of a Fetch for one target.
 type fetch struct {
 	*site
-	talk               *talk
-	meter              *meter
-	files              scanner
-	question           question
-	unique, numericIDs bool
+	talk             *talk
+	meter            *meter
+	files            scanner
+	question         question
+	unique, ownStamp bool
+	numericIDs       bool
 
 	stirred  bool           // the last listing may lack a renamed file
 	links    map[int64]step // by the holder's inode: all names of a file must be in one run of rsync

@@ -43,7 +43,7 @@ func (f *fetch) recordOwnFiles(stampName string) error {
 	defer former.stop()
 	return f.record.write(true, func(add func(entry) error) error {
 		return f.ownFiles(func(e entry) error {
-			if e.ours.ctime > stamp.mtime {
+			if !f.ownStamp || e.ours.ctime > stamp.mtime {
 				e = former.take(e.path).committed()
 			}
 			return add(e)

@@ -69,3 +69,13 @@ func TestTheStampOfAUsersOwnCopyCoversNoFile(t *testing.T) {
 	p.sh(`echo 2 | tee f .regent-stamp-web; cp -a . "$T"`)
 	p.copyExactly("only-here=1")
 }
+
+func TestADirectoryThatWasMovedInAfterTheStampIsSetAside(t *testing.T) {
+	t.Parallel()
+	p := newPair(t)
+	p.sh(`mkdir -p "$T" "$B/photos/old"; echo 1 | tee "$B/photos/old/f" "$B/photos/z" "$T/routine"`)
+	p.sh(`echo final >"$T/.regent-stamp-web"`)
+	p.sh(`mv "$B/photos" "$T"`)
+	p.request.Targets[0].OwnStamp = true
+	p.copyExactly("photos/old/f=1", "photos/z=1")
+}

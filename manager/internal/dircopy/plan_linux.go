@@ -41,9 +41,14 @@ func (f *fetch) recordOwnFiles(stampName string) error {
 	}
 	former := read(f.former.each)
 	defer former.stop()
+	newer := "" // the last name that is newer than the stamp; a moved directory brings files with old ctimes
 	return f.record.write(true, func(add func(entry) error) error {
 		return f.ownFiles(func(e entry) error {
-			if !f.ownStamp || e.ours.ctime > stamp.mtime {
+			isNewer := isBelow(e.path, newer)
+			if !isNewer && e.path != top && e.ours.ctime > stamp.mtime {
+				isNewer, newer = true, e.path
+			}
+			if isNewer || !f.ownStamp {
 				e = former.take(e.path).committed()
 			}
 			return add(e)

@@ -55,6 +55,9 @@ func isCausedByApp(line string) bool {
 	if strings.HasPrefix(line, "file has vanished: ") || strings.HasPrefix(line, "directory has vanished: ") {
 		return true
 	}
+	if strings.HasPrefix(line, "failed to re-read xattr ") { // the line before it has the cause
+		return true
+	}
 	return endsWith(line, unix.ENOENT, unix.ENOTDIR, unix.ELOOP, unix.ENODATA)
 }
 

@@ -171,6 +171,8 @@ func TestOnlyWhatARunningAppCausesIsForgiven(t *testing.T) {
 		fails  bool
 	}{
 		{true, gone, false},
+		{true, gone + "failed to re-read xattr security.selinux for f\n", false},
+		{true, "rsync: get_xattr_data: Input/output error (5)\nfailed to re-read xattr user.a for f\n", true},
 		{false, partialSummary + "\n", false},
 		{false, gone + partialSummary + "\n", true},
 		{true, "file has vanished: \"f\"\nrsync: read errors mapping \"g\": No data available (61)\n", false},

@@ -259,3 +259,18 @@ func TestAGoAppKeepsTheLocksOfItsDatabase(t *testing.T) {
 		t.Errorf("got %v, and the lock %+v", got, lock)
 	}
 }
+
+func TestAFileThatIsRotatedDuringACopyIsNotMissed(t *testing.T) {
+	t.Parallel()
+	p := newPair(t)
+	p.sh(`echo 1 >log`)
+	p.copy()
+	p.sh(`echo 2 >>log`)
+	once := sync.OnceFunc(func() { p.sh(`mv log log.monday; touch log`) })
+	p.onFrame = func(kind frameKind) {
+		if kind == rsyncFrame {
+			once()
+		}
+	}
+	p.copyExactly()
+}

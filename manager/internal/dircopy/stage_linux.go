@@ -232,6 +232,9 @@ func (f *fetch) noteArrival(e *entry) (err error) {
 	if staged.mode != e.theirs.mode || staged.isRegular() && staged.look() != e.theirs.look() {
 		e.theirs.traits |= fresh // it is not the listed version, which may come back with its directory
 	}
+	if staged.size < e.theirs.size {
+		f.stirred = true // the app may have rotated it
+	}
 	e.step, e.staged = place, staged
 	e.engine = engineOf(found{staged, d, name, e.path}, readHeader)
 	if staged.isDir() || staged.isRegular() {

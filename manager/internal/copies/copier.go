@@ -38,6 +38,7 @@ type Copier struct {
 	data     Data
 	schedule copying.Schedule
 	attempt  *attempt // nil: none is under way
+	stuck    error    // why the last recovery has failed
 	holds    int
 	made     policy.Time // changes with each commit, so that a Look follows
 	database copying.Database
@@ -174,15 +175,14 @@ func (c *Copier) Report() copying.Report {
 	return c.schedule.Fill(c.node.now(), r)
 }
 
-// Look calls judge() while the directories are whole, and adds the result of Report. It may hang.
+// Look calls judge() between commits, and adds the result of Report. It may hang.
 func (c *Copier) Look(ctx context.Context, copied copying.Report, judge func() stamp.Report) stamp.Report {
-	var r stamp.Report
-	if err := c.recover(ctx); err != nil {
-		r = stamp.Report{State: stamp.Unfit, Problem: "can't finish a copy of the data: " + shorten(err.Error())}
-	} else {
-		c.replacing.Lock()
-		r = judge()
-		c.replacing.Unlock()
+	err := c.recover(ctx)
+	c.replacing.Lock()
+	r := judge()
+	c.replacing.Unlock()
+	if err != nil { // a new copy from the holder repairs that
+		r = stamp.Report{State: stamp.Unfit, Holder: r.Holder, Problem: "can't finish a copy of the data: " + shorten(err.Error())}
 	}
 	if r.Holds {
 		copied = copying.Report{Every: copied.Every, Round: copied.Round}
@@ -208,8 +208,17 @@ func (c *Copier) recover(ctx context.Context) error {
 	if c.recovered.Load() {
 		return nil
 	}
+	c.mu.Lock()
+	stuck, isCopying := c.stuck, c.attempt != nil
+	c.mu.Unlock()
+	if stuck != nil && isCopying { // the turn may be long in coming
+		return stuck
+	}
 	return c.inTurn(ctx, func() error {
 		err := c.keeper.Recover()
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.stuck = err
 		c.recovered.Store(err == nil)
 		return err
 	})

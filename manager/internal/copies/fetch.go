@@ -213,9 +213,10 @@ func (a *attempt) commit(ctx context.Context, fetched *dircopy.Fetched, wanted c
 		a.recovered.Store(false)
 		return err
 	}
+	a.recovered.Store(true)
 	a.noteDatabase(fetched.Database)
 	a.mu.Lock()
-	a.made = policy.TimeOf(time.Now())
+	a.made, a.stuck = policy.TimeOf(time.Now()), nil
 	a.mu.Unlock()
 	a.wake()
 	return nil

@@ -143,7 +143,7 @@ func TestAHangingRsyncFailsTheCopyAndDies(t *testing.T) {
 	for _, end := range []string{"--server", "-d*"} {
 		t.Run(end[1:2], func(t *testing.T) {
 			p := newPair(t)
-			p.wrapRsync(end, `echo $$ >$B/new; mv $B/new $B/pid; kill -STOP $$`)
+			p.wrapRsync(end, `echo $$ >$B/new; mv $B/new $B/pid; exec sleep 600`)
 			for p.keeper.patience = 200 * time.Millisecond; disk.Missing(p.base + "/pid"); p.keeper.patience *= 2 {
 				p.expectFailure("no progress")
 			}

@@ -108,6 +108,17 @@ func (m *Machine) obstacle(a *app) (status.Standing, string) {
 	return "", ""
 }
 
+// furtherLacks continues the error of an obstacle with what else this node lacks.
+func (a *app) furtherLacks(first status.Standing) (text string) {
+	if first == status.StandingNoData && a.lacksPass() && a.fitness.CheckStanding() == status.StandingIneligible {
+		text += ". It also fails the check eligible: " + a.fitness.CheckError()
+	}
+	if (first == status.StandingNoData || first == status.StandingIneligible) && a.fitness.IsUntried() {
+		text += ". Also, " + phrase.Untried + a.fitness.WhyFailed()
+	}
+	return text
+}
+
 // isAble reports whether node n could run the app now, if the given reasons were ignored.
 func (m *Machine) isAble(a *app, n node.Name, ignore ...status.Standing) bool {
 	why, _ := m.whyUnable(a, n, ignore...)

@@ -87,7 +87,7 @@ func (m *Machine) groupObstacle(a *app) (status.Standing, string) {
 			why, text = other, b.blame(reason)
 		}
 	}
-	return why, text
+	return why, text + a.furtherLacks(why)
 }
 
 // commandFollower passes a command for a follower on to the head. A restart type applies only to the

@@ -32,6 +32,8 @@ func (f *finder) outage(a *App) {
 		t.Kind = trouble.Unreachable
 		t.Text = fmt.Sprintf("%s: it runs on %s, but %s", a.Name, a.Node, NoConnection(a.Unreachable))
 		t.Advice = fmt.Sprintf("Check the firewall there. If the port is closed on purpose, run: regent reset %s --forget-ports", a.Name)
+	case f.sitsOutRehearsal(a):
+		return
 	case f.Lacks(a):
 		t.Kind = trouble.AppDown
 		if a.isChanging() {
@@ -43,6 +45,12 @@ func (f *finder) outage(a *App) {
 		return
 	}
 	f.add(t)
+}
+
+// sitsOutRehearsal reports whether a job only waits until its app is back from a standby.
+func (d *Document) sitsOutRehearsal(job *App) bool {
+	service := d.FindApp(job.Follows)
+	return service != nil && service.Rehearsing && job.State == AppWaiting
 }
 
 // required adds the outage of a name that must run, where outage finds none.

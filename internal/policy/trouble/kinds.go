@@ -125,7 +125,7 @@ var Table = []Row{
 
 	{Kind: AppDown, Level: Down, Fails: true, Alert: "RegentAppDown", Meaning: "an app should run, but does not"},
 	{Kind: AppChanging, Level: Down, Alert: "RegentAppDown", Meaning: "an app should run, but is still starting, stopping or failing over"},
-	{Kind: Interrupted, Level: Down, Alert: "RegentAppDown", Meaning: "an app keeps its node, but is down there, as in an upgrade of its package"},
+	{Kind: Interrupted, Level: Down, Fails: true, Alert: "RegentAppDown", Meaning: "an app keeps its node, but is down there, as in an upgrade of its package"},
 	{Kind: LeaseEnds, Level: Down, Fails: true, Alert: "RegentNoQuorum", Meaning: "an app runs only until its lease ends, because there is no quorum"},
 	{Kind: Unreachable, Level: Down, Fails: true, Meaning: "other nodes can no longer connect to an app"},
 	{Kind: SingletonFailed, Level: Down, Fails: true, Alert: "RegentSingletonFailed", Meaning: "the last run under `regent run` has failed"},

@@ -1,10 +1,13 @@
 package machinetest
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/policy/stamp"
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/status"
 )
@@ -33,4 +36,27 @@ func TestNothingPromisesAStandbyWhosePortIsTaken(t *testing.T) {
 	}
 	c.node("n2").step(machine.Remarked{App: "myapp", Kind: status.RemarkPortTaken})
 	c.order("n2", takeMyapp, "ok")
+}
+
+func TestNoLackOfAStandbyHidesAnother(t *testing.T) {
+	c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)))
+	c.apps[0].HasData, c.apps[0].EligibleRetries = true, 3
+	for _, n := range c.nodes {
+		n.boot()
+		n.findsData(stamp.Report{State: stamp.Fit})
+		n.step(machine.EligibilityChecked{App: "myapp"})
+	}
+	c.run(10 * time.Second)
+	lacks := []machine.Input{
+		machine.ProgramsChecked{Broken: map[policy.App]string{"myapp": "a lack: the unit is masked"}},
+		machine.EligibilityChecked{App: "myapp", Err: errors.New("a lack: the file is wrong")},
+		machine.DataChecked{App: "myapp", Report: stamp.Report{State: stamp.Unfit, Problem: "a lack: the data is missing"}},
+	}
+	for i, lack := range lacks {
+		c.node("n2").step(lack)
+		c.run(time.Second)
+		if text := c.node("n1").m.Status().Apps[0].Candidates[1].Error; strings.Count(text, "a lack") != i+1 {
+			t.Errorf("%d lacks are told as %q", i+1, text)
+		}
+	}
 }

@@ -134,6 +134,13 @@ func (a *applier) moveIn(e entry) error {
 	if err := a.keeper.interrupt(); err != nil {
 		return err
 	}
+	if err := moveBetween(&a.stage, &a.target, e.path, e.path); err != unix.ESTALE {
+		return err
+	}
+	// overlayfs can show two inodes for the names of one file, and refuses to rename one over the other.
+	if err := a.vacate(e); err != nil {
+		return err
+	}
 	return moveBetween(&a.stage, &a.target, e.path, e.path)
 }
 

@@ -124,3 +124,18 @@ func TestUsersKeepTheirNames(t *testing.T) {
 		p.copyExactly()
 	})
 }
+
+// There, the two names of one file can show different inodes.
+func TestEqualFilesInAnOverlayOfTwoFileSystems(t *testing.T) {
+	withOwnMounts(t, func(p *pair) {
+		lower := t.TempDir() + "/b"
+		p.sh(`mkdir d; echo 1 | tee same d/same; cp -a . "$T"; echo 2 >new
+			cd "$B"; cp -a b ` + lower + `; mkdir upper work
+			mount -t overlay -o lowerdir=` + lower + `,upperdir=upper,workdir=work overlay b`)
+		p.request.Targets[0].Unique = true
+		p.copyExactly()
+		p.request.Targets[0].Unique = false
+		p.sh(`echo 3 >same; rm d/same`)
+		p.copyExactly()
+	})
+}

@@ -61,7 +61,7 @@ func (d *Document) appTroubles(a *App) trouble.List {
 // troublesAround returns the part of Troubles that concerns an app. Its own come first.
 func (d *Document) troublesAround(a *App) trouble.List {
 	all := append(d.clusterTroubles(), d.appTroubles(a)...)
-	for _, name := range a.Together {
+	for _, name := range a.partners() {
 		if partner := d.FindApp(name); partner != nil && name != a.Name {
 			all = append(all, d.appTroubles(partner)...)
 		}
@@ -71,11 +71,19 @@ func (d *Document) troublesAround(a *App) trouble.List {
 
 func (a *App) has(t trouble.Trouble) bool { return t.App == a.Name }
 
-// isConcernedBy reports whether a trouble is about the app's group, about one of its nodes, or about the whole cluster.
+// partners returns the app's group, or the app that a job follows.
+func (a *App) partners() []policy.App {
+	if a.Follows != "" {
+		return []policy.App{a.Follows}
+	}
+	return a.Together
+}
+
+// isConcernedBy reports whether a trouble is about the app or its partners, about one of its nodes, or about the whole cluster.
 func (a *App) isConcernedBy(t trouble.Trouble) bool {
 	switch {
 	case t.App != "":
-		return a.has(t) || slices.Contains(a.Together, t.App)
+		return a.has(t) || slices.Contains(a.partners(), t.App)
 	case t.Node != "":
 		return t.Node == a.Node || a.rank(t.Node) >= 0 || a.Local() && slices.Contains(a.StartedOn, t.Node)
 	}

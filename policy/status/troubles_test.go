@@ -68,3 +68,15 @@ func TestTheAppsOfAGroupStandTogether(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestAJobHasTheTroublesOfTheAppThatItFollows(t *testing.T) {
+	d := shop()
+	d.FindApp("web").Follows = "db"
+	d.FindApp("db").Candidates[1].Rehearsal = &standby.Result{Failure: "it has crashed"}
+	if v := d.CheckOnly([]policy.App{"web"}); v.Level != Degraded {
+		t.Errorf("the check: %+v", v)
+	}
+	if why := d.Explain(d.FindApp("web")); len(why.Troubles.Of(trouble.RehearsalFailed)) != 1 {
+		t.Errorf("why: %s", why.Text())
+	}
+}

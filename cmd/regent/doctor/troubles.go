@@ -33,7 +33,8 @@ func Cluster(d *status.Document) []Check {
 	}
 	const listedMax = 10 // with more lines about apps, the line about the quorum would scroll away
 	if down := troubles.At(trouble.Down); !d.Quorum.OK && len(down) > listedMax {
-		checks = append(checks, checksOf(troubles.Where(func(t trouble.Trouble) bool { return t.App == "" }))...)
+		beyondApp := func(t trouble.Trouble) bool { return t.App == "" || t.Kind.Row().Topic != "" }
+		checks = append(checks, checksOf(troubles.Where(beyondApp))...)
 		return append(checks, failed("apps", "fix the quorum first. To list the apps, run: regent status", "%d apps should run, but there is no quorum", len(down)))
 	}
 	return append(checks, checksOf(troubles)...)

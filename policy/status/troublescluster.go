@@ -74,12 +74,15 @@ func (f *finder) absentNodes() {
 			t.Steps += ". " + toForget
 		}
 		switch {
-		case n.State == NodeUp, !isNeeded && f.FindNode(n.Name).State != NodeDown && n.State != NodeSuspect:
+		case n.State == NodeUp, !isNeeded && (n.State == NodeLeft || f.FindNode(n.Name).Name == ""):
 			continue
 		case n.State == NodeSyncing:
 			t.Kind, t.Steps = trouble.NodeStarting, ""
 			t.Text = fmt.Sprintf("%s is starting: it waits for other nodes", n.Name)
 			t.Advice = "To see for which, run: regent doctor --on " + string(n.Name)
+			if !isNeeded {
+				t.Kind = trouble.SpareDown
+			}
 		case n.State != NodeSuspect && slices.Contains(q.GivenUp, n.Name):
 			t.Kind, t.Advice, t.Steps = trouble.GivenUp, EmptyItFirst, EmptyItFirst+". "+toForget
 			t.Text += ", and a recovery has given it up"

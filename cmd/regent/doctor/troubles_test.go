@@ -19,3 +19,14 @@ func TestManyAppsWithoutAQuorumHideNoTroubleOfAMachine(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestASpareNodeThatStillStartsIsNotUp(t *testing.T) {
+	d := troubled.Well()
+	d.Nodes = append(d.Nodes, status.Node{Name: "n9@h", State: status.NodeSyncing, Version: "v1"})
+	if got := fmt.Sprint(Cluster(d)); !strings.Contains(got, "n9@h is starting") || strings.Contains(got, "each is up") {
+		t.Error(got)
+	}
+	if v := d.Check(); v.Level != status.AllWell {
+		t.Errorf("no app needs that node, but the check says %+v", v)
+	}
+}

@@ -111,7 +111,7 @@ var Table = []Row{
 	{Kind: NodeDown, Level: Degraded, Topic: "nodes", Alert: "RegentNodeDown", Meaning: "a voter, or a node in the list of an app, is down or silent"},
 	{Kind: NodeStarting, Level: Degraded, Topic: "nodes", Meaning: "a node has booted, and waits for other nodes"},
 	{Kind: GivenUp, Level: Degraded, Topic: "nodes", Meaning: "a node is down, and a recovery has given it up"},
-	{Kind: SpareDown, Level: Notice, Topic: "nodes", Meaning: "a node that is no voter, and in no list, is down or silent"},
+	{Kind: SpareDown, Level: Notice, Topic: "nodes", Meaning: "a node that is no voter, and in no list, is down, silent or still starting"},
 	{Kind: NodeWaits, Level: Degraded, Topic: "node", Meaning: "the node that answers waits for the store, or for another node"},
 	{Kind: RecordsBehind, Level: Degraded, Topic: "copies", Meaning: "the voter that answers has an incomplete copy of the records"},
 	{Kind: BadDisk, Level: Degraded, Topic: "disk of {node}", Meaning: "a node can't write to its data directory"},

@@ -3,8 +3,11 @@ package status
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
+
+	"github.com/regent/regent/policy"
 )
 
 // What do the views tell although it is no trouble?
@@ -12,7 +15,23 @@ import (
 // Asides returns what is worth knowing about the cluster, and is not among its troubles.
 func (d *Document) Asides() []string {
 	unreleased := d.RemarkLines(func(_ Node, r Remark) bool { return r.Kind == RemarkUnreleased })
-	return append(d.singletonLease(), unreleased...)
+	return slices.Concat(d.singletonLease(), unreleased, d.excludedStandbys())
+}
+
+// excludedStandbys has one line for each node that an operator keeps from running apps.
+func (d *Document) excludedStandbys() (lines []string) {
+	apps := map[string][]policy.App{}
+	for i := range d.Apps {
+		for _, s := range d.Apps[i].UnableStandbys() {
+			if s.Standing == StandingDenied || s.Standing == StandingHidden {
+				apps[s.Text] = append(apps[s.Text], d.Apps[i].Name)
+			}
+		}
+	}
+	for _, text := range slices.Sorted(maps.Keys(apps)) {
+		lines = append(lines, OneLine(listOf(apps[text])+": "+text))
+	}
+	return lines
 }
 
 func (d *Document) singletonLease() []string {

@@ -30,3 +30,13 @@ func TestASpareNodeThatStillStartsIsNotUp(t *testing.T) {
 		t.Errorf("no app needs that node, but the check says %+v", v)
 	}
 }
+
+func TestAStandbyThatAnOperatorKeepsOutIsNamed(t *testing.T) {
+	for standing, want := range map[status.Standing]string{status.StandingDenied: "not permitted", status.StandingHidden: "a hidden node"} {
+		d := troubled.Well()
+		d.Apps[0].Candidates = append(d.Apps[0].Candidates, status.Candidate{Node: "n3@h", Standing: standing})
+		if got := fmt.Sprint(Cluster(d)); !strings.Contains(got, "web: n3@h is not ready to take over: "+want) || len(d.Troubles()) > 0 {
+			t.Error(got)
+		}
+	}
+}

@@ -145,7 +145,7 @@ func (f *finder) crashes(a *App) {
 	case a.Restarts > 1 && !cured:
 		t.Kind, t.Text = trouble.Crashing, restarts+": it keeps crashing"
 	case a.CrashesRecur:
-		t.Kind, t.Text = trouble.CrashesRecur, fmt.Sprintf("%s runs, but keeps crashing every few minutes", a.Name)
+		t.Kind, t.Text = trouble.CrashesRecur, fmt.Sprintf("%s runs, but keeps crashing", a.Name)
 		t.Advice += ". If you have fixed the cause, run: regent reset " + string(a.Name)
 	case a.Restarts > 0:
 		t.Kind, t.Text = trouble.Restarted, restarts

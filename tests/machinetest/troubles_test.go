@@ -31,6 +31,25 @@ func TestAnAppThatKeepsCrashingIsNeverWell(t *testing.T) {
 	}
 }
 
+func TestAFailedStartAfterEachCrashHidesNoCrashes(t *testing.T) {
+	t.Parallel()
+	onlyN1 := func(s *policy.Spec) { s.Groups = s.Groups[:1] }
+	c := threeNodesWith(t, onlyN1, policy.Restart{Max: 3, Within: time.Second, Backoff: 100 * time.Millisecond}, "n1")
+	n1 := c.node("n1")
+	for range 3 {
+		n1.failStart = 1
+		n1.crash("", false)
+		c.run(40 * time.Second)
+	}
+	if v := n1.document().Check(); v.Level != status.Degraded {
+		t.Errorf("between two crashes: %+v", v)
+	}
+	c.run(time.Minute)
+	if left := n1.document().Troubles(); len(left) > 0 {
+		t.Errorf("long after the last crash: %+v", left)
+	}
+}
+
 func TestTheFaultOfACleanupDoesNotDependOnItsWords(t *testing.T) {
 	t.Parallel()
 	for want, text := range map[fault.Fault]string{fault.Unmount: "busy", fault.Other: "the script says: can't unmount /srv"} {

@@ -95,8 +95,8 @@ const (
 	seriesGapMax = 15 * time.Minute
 )
 
-// Crashed notes the crash of an instance that has run. An app may run for long enough to be forgiven each time. Its crashes
-// then count as recurring, from the third one of a series until SeriesEnds.
+// Crashed notes the crash of an instance that has run. Crashes count as recurring from the third one of a series until
+// SeriesEnds, even if the app is forgiven in between, or if failed starts follow them.
 func (s *State) Crashed(now clock.Instant) {
 	gap := now.Sub(s.series.last)
 	if gap > seriesGapMax {
@@ -104,9 +104,9 @@ func (s *State) Crashed(now clock.Instant) {
 	}
 	s.series.length++
 	s.series.last = now
-	if s.series.length >= seriesMin && gap >= healthyMin {
+	if s.series.length >= seriesMin {
 		s.summary.Recurs = true
-		s.series.ends = max(s.series.ends, now.Add(2*gap))
+		s.series.ends = max(s.series.ends, now.Add(max(2*gap, healthyMin)))
 	}
 }
 

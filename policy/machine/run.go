@@ -376,7 +376,7 @@ func (m *Machine) runEnded(id InstanceID, e runEnd) {
 	if !e.stopped() {
 		a.crashes.Exited(uint64(r.id), e.exit(r, m.now, m.cfg.Wall()))
 	}
-	if a.isCrash(e) && !e.couldNotStart() {
+	if e.kind == endAbnormal { // a worker may exit with 0 on purpose, to be started anew
 		a.crashes.Crashed(m.now)
 	}
 	switch {

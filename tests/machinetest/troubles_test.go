@@ -50,6 +50,24 @@ func TestAFailedStartAfterEachCrashHidesNoCrashes(t *testing.T) {
 	}
 }
 
+func TestAWorkerMayEndWithoutAnErrorEveryFewMinutes(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, "n1@h")
+	c.apps = []machine.AppConfig{{App: "myapp", Defined: true, Type: policy.Permanent, Restart: policy.Restart{Max: 3, Within: time.Second}}}
+	n1 := c.node("n1")
+	n1.boot()
+	c.settle()
+	c.starts("n1")
+	for range 4 {
+		before := n1.runOf("myapp")
+		n1.crash("", true)
+		c.run(70 * time.Second)
+		if found := n1.document().Troubles(); len(found) > 0 || n1.runOf("myapp") <= before {
+			t.Fatalf("instance %d follows %d: %+v", n1.runOf("myapp"), before, found)
+		}
+	}
+}
+
 func TestTheFaultOfACleanupDoesNotDependOnItsWords(t *testing.T) {
 	t.Parallel()
 	for want, text := range map[fault.Fault]string{fault.Unmount: "busy", fault.Other: "the script says: can't unmount /srv"} {

@@ -96,6 +96,10 @@ func TestCopiesThroughPlannedMoves(t *testing.T) {
 	c := bootCluster(t, "nginx")
 	files := c.startUploads(t, "{"+uploadsApp+", copy_every: 5s, restart: {max: 1, within: 1m}}"+rowsApp)
 	rows := startUploader(t, c.hub, "http://10.0.0.9:8080/")
+	for _, m := range c.all { // db has begun with an empty directory
+		m.awaits(t, "sudo ls /srv/db", "rows.db")
+	}
+	c.awaitCalm(t)
 	checked := map[*uploader]int{}
 	for round := range max(*copyRounds, len(plannedMoves)) {
 		move := plannedMoves[round%len(plannedMoves)]

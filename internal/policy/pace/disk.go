@@ -17,8 +17,12 @@ type Disk struct {
 	began, restsUntil time.Duration
 }
 
-// Wrote counts bytes that are only in the cache.
-func (d *Disk) Wrote(bytes int64) { d.unsynced += bytes }
+// Wrote counts bytes that are only in the cache. During a pause they come from other programs, which must not make it last for ever.
+func (d *Disk) Wrote(bytes int64) {
+	if !d.Pauses() {
+		d.unsynced += bytes
+	}
+}
 
 // BeginsSync reports whether the caller must begin a sync now, and call Synced at its end.
 func (d *Disk) BeginsSync(now time.Duration) bool {

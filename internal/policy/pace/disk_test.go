@@ -30,3 +30,14 @@ func TestDiskLeavesTimeForTheStore(t *testing.T) {
 		}
 	}
 }
+
+func TestAnotherWriterDoesNotProlongAPause(t *testing.T) {
+	var d Disk
+	d.Wrote(portionMin)
+	d.BeginsSync(0)
+	d.Wrote(5 * portionMin)
+	d.Synced(time.Second)
+	if d.Pauses() {
+		t.Error("the writer is still paused after the sync")
+	}
+}

@@ -48,7 +48,7 @@ func orFull(err error) error {
 
 // guardDisk returns when rsync has ended, or must end. It pauses rsync while the disk is behind.
 func guardDisk(ctx context.Context, d dir, p *process) (err error) {
-	ticker := time.NewTicker(10 * time.Millisecond)
+	ticker := time.NewTicker(3 * time.Millisecond) // rsync writes less than a portion in that time
 	defer ticker.Stop()
 	var syncing chan error
 	defer func() {

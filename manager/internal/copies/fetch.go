@@ -95,7 +95,7 @@ func (a *attempt) judge(ctx context.Context, failure error) error {
 	switch {
 	case err != nil:
 		return err
-	case now.Since != a.source.Since:
+	case now.Since != a.source.Since, now.Holder != a.source.Holder:
 		return errOvertaken
 	case failure != nil || report.State == stamp.Fit && !report.Incomplete:
 		return failure

@@ -34,6 +34,9 @@ type Copier struct {
 	replacing sync.Mutex    // keeps a look away from a commit
 	recovered atomic.Bool   // no commit is half done
 
+	commitBegan atomic.Pointer[time.Time] // nil: none is under way
+	lastLook    atomic.Pointer[stamp.Report]
+
 	mu       sync.Mutex
 	data     Data
 	schedule copying.Schedule
@@ -177,6 +180,9 @@ func (c *Copier) Report() copying.Report {
 
 // Look calls judge() between commits, and adds the result of Report. It may hang.
 func (c *Copier) Look(ctx context.Context, copied copying.Report, judge func() stamp.Report) stamp.Report {
+	if last := c.lastLook.Load(); last != nil && c.isCommitting() { // a node that seems to hang would drop out of a move
+		return *last
+	}
 	err := c.recover(ctx)
 	c.replacing.Lock()
 	r := judge()
@@ -201,7 +207,25 @@ func (c *Copier) Look(ctx context.Context, copied copying.Report, judge func() s
 		copied.Aside, copied.AsideCount = aside[0], len(aside)
 	}
 	r.Copy = copied
+	c.lastLook.Store(&r)
 	return r
+}
+
+// replace calls commit() while no Look judges the directories.
+func (c *Copier) replace(commit func() error) error {
+	c.commitBegan.Store(new(time.Now()))
+	defer c.commitBegan.Store(nil)
+	c.replacing.Lock()
+	defer c.replacing.Unlock()
+	return commit()
+}
+
+// commitMax is how long a commit of many files may take before its disk counts as hanging.
+const commitMax = 2 * time.Minute
+
+func (c *Copier) isCommitting() bool {
+	began := c.commitBegan.Load()
+	return began != nil && time.Since(*began) < commitMax
 }
 
 func (c *Copier) recover(ctx context.Context) error {

@@ -32,3 +32,20 @@ func TestACommitThatCannotBeCompletedLeavesRoomForANewCopy(t *testing.T) {
 	<-c.turn
 	expect(stamp.Fit)
 }
+
+func TestALookDoesNotWaitForACommit(t *testing.T) {
+	h := newHolder(t)
+	look := func(found stamp.State) stamp.State {
+		return h.Look(t.Context(), h.Report(), func() stamp.Report { return stamp.Report{State: found} }).State
+	}
+	look(stamp.Fit)
+	must(t, h.replace(func() error {
+		if got := look(stamp.Unfit); got != stamp.Fit {
+			t.Errorf("during the commit, the node is %s", got)
+		}
+		return nil
+	}))
+	if got := look(stamp.Unfit); got != stamp.Unfit {
+		t.Errorf("after the commit, the node is still %s", got)
+	}
+}

@@ -204,17 +204,20 @@ func (a *attempt) commit(ctx context.Context, fetched *dircopy.Fetched, wanted c
 		}
 		texts = append(texts, text)
 	}
-	a.replacing.Lock()
-	defer a.replacing.Unlock()
-	if ctx.Err() != nil {
-		return ctx.Err()
-	}
-	if err := fetched.Commit(stamps.FileName(a.app), texts); err != nil {
-		a.recovered.Store(false)
+	err := a.replace(func() error {
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		err := fetched.Commit(stamps.FileName(a.app), texts)
+		a.recovered.Store(err == nil)
+		if err == nil {
+			a.noteDatabase(fetched.Database)
+		}
+		return err
+	})
+	if err != nil {
 		return err
 	}
-	a.recovered.Store(true)
-	a.noteDatabase(fetched.Database)
 	a.mu.Lock()
 	a.made, a.stuck = policy.TimeOf(time.Now()), nil
 	a.mu.Unlock()

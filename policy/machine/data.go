@@ -78,12 +78,12 @@ func (m *Machine) lacksData(a *app) (status.Standing, string) {
 	return "", ""
 }
 
-// awaitsSecondLook reports whether the first start waits for a better node that has found its directory empty. That look may
+// awaitsSecondLook reports whether the first start waits for an equal or better node that has found its directory empty. That look may
 // be from before the files came: a service that becomes an app may write them only while it stops.
 func (m *Machine) awaitsSecondLook(a *app) bool {
 	mayHaveFiles := func(n node.Name) bool {
 		hasFewer := func(b *app) bool { return m.dataOn(b, n).Blank > b.data.Blank }
-		return a.Spec.Better(n, m.cfg.Self) && slices.ContainsFunc(m.groupOrSelf(a), hasFewer)
+		return !a.Spec.Better(m.cfg.Self, n) && slices.ContainsFunc(m.groupOrSelf(a), hasFewer)
 	}
 	return a.startedAgain() && slices.ContainsFunc(a.Spec.Nodes(), mayHaveFiles) && !m.passed(a.since.Add(lookMax))
 }

@@ -191,12 +191,16 @@ func (k keeping) progress() copying.Progress {
 		return p
 	}
 	for _, n := range standbys {
+		if k.getsLastChance(n) {
+			p.Pending++
+			continue
+		}
 		if !k.takesPart(n) {
 			continue
 		}
 		isDone := true
 		for _, b := range k.kept {
-			if k.head.claim == nil && !k.stillHolds(b) { // its standbys hear only the rounds of its owner and its holder
+			if !k.asksFor(b) {
 				continue
 			}
 			theirs := m.dataOn(b, n).Copy
@@ -211,6 +215,19 @@ func (k keeping) progress() copying.Progress {
 	}
 	return p
 }
+
+// getsLastChance reports whether a shutdown waits for a standby whose copies fail. The app can't stay, and may have caused the failures itself.
+func (k keeping) getsLastChance(n node.Name) bool {
+	m, round := k.m, k.head.move.Round()
+	mustTry := func(b *app) bool {
+		theirs := m.dataOn(b, n).Copy
+		return k.asksFor(b) && theirs.Failure == copying.Failed && theirs.Round != round.ID
+	}
+	return m.phase == PhaseClosing && round.Last && m.reportOf(k.head, n).phase == PhaseUp && slices.ContainsFunc(k.kept, mustTry)
+}
+
+// asksFor reports whether the standbys of a member hear the rounds of this node. They listen only to its owner and its holder.
+func (k keeping) asksFor(b *app) bool { return k.head.claim != nil || k.stillHolds(b) }
 
 // takesPart reports whether node n could run the group after the rounds.
 func (k keeping) takesPart(n node.Name) bool {

@@ -71,3 +71,17 @@ func TestAShutdownAsksForNoCopyOfAnAppThatHasMoved(t *testing.T) {
 	}
 	c.wantInTrace("n1 exit 0")
 }
+
+func TestAShutdownTriesTheLastCopyAfterAFailedOne(t *testing.T) {
+	for last, owner := range map[transfer]string{slowCopy: "n2", failingCopy: ""} {
+		k := keptOnN1(t)
+		k.copiesGo(failingCopy, last)
+		k.node("n1").call(machine.Command{Verb: machine.VerbShutdown})
+		k.run(30 * time.Second)
+		k.wantInTrace("n1 exit 0")
+		k.wantOn(owner)
+		if k.losses > 0 {
+			t.Errorf("%+v: the move has lost writes", last)
+		}
+	}
+}

@@ -18,7 +18,7 @@ type Report struct {
 	Failure Failure `json:"failure,omitempty"` // of the latest attempt
 	Error   string  `json:"error,omitempty"`   // the same for people
 	Rests   bool    `json:"rests,omitempty"`   // the last copy of a move has failed lately, so only a takeover command tries again
-	Round   int64   `json:"round,omitempty"`   // the last one that the node has done
+	Round   int64   `json:"round,omitempty"`   // the last one that the node has done, or has ended with Failure
 
 	Database  Database `json:"database,omitzero"`
 	Undecided bool     `json:"undecided,omitempty"` // there is a Database, but no key "database_copies"

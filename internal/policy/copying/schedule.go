@@ -109,7 +109,7 @@ func (s *Schedule) Failed(now time.Duration, f Failure, cause string) {
 		s.due = now + doubtPause
 		return
 	}
-	s.failure, s.cause = f, cause
+	s.failure, s.cause, s.done = f, cause, s.source.Round.ID
 	s.due = now + max(retryMin, min(s.source.Every, 4*(now-s.began)))
 }
 

@@ -30,6 +30,10 @@ func TestProblemsCoverEveryPart(t *testing.T) {
 		t.Fatal(err)
 	}
 	const mounts = "command: [sh], cleanup: [sh]"
+	wrongAddress := "floating_ip unusable"
+	if os.Geteuid() != 0 {
+		wrongAddress += ", floating_ip not_permitted"
+	}
 	for _, tt := range []struct {
 		apps, want string
 		inGo, runs bool
@@ -42,7 +46,7 @@ func TestProblemsCoverEveryPart(t *testing.T) {
 		{apps: "web: {command: [no-such], user: no-such, dir: DIR/no, ready: {exec: [no-such]}}", want: "command no_user, command no_directory, command missing, ready missing"},
 		{apps: "web: {command: [./run], dir: DIR/no}", want: "command no_directory"},
 		{apps: "web: {command: [sh], dir: DIR, ready: {http: 'https://localhost', ca_file: text}, health: {http: 'https://localhost', ca_file: typo}}", want: "health unusable"},
-		{apps: "web: {floating_ip: {address: 192.0.2.9/24, interface: nosuch0}}", want: "floating_ip unusable"},
+		{apps: "web: {floating_ip: {address: 192.0.2.9/24, interface: nosuch0}}", want: wrongAddress},
 
 		// DIR/mnt is an empty mount point.
 		{apps: "web: {" + mounts + ", ready: {exec: [DIR/mnt/check]}, health: {exec: [DIR/mnt/bin/check]}}"},

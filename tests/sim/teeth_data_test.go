@@ -29,7 +29,7 @@ var dataTeeth = []tooth{
 	writesTooth("a shared directory is incomplete", "complete.go", "!f.Original || lag > 0", "lag >= 0"),
 	writesTooth("a loss without a lag is not reported", "complete.go", " || r.isIncomplete(self, f)", ""),
 	writesTooth("a failed start outdates the copies", "undo.go", "r.Dirs[name] = before.Entry", ""),
-	writesTooth("an undone stamp counts as the newest", "undo.go", "if f.Stamp.SameOwner(u.Stamp) {", "if false {"),
+	writesTooth("an undone stamp counts as the newest", "undo.go", "if found[i].Stamp.SameOwner(u.Stamp) {", "if false {"),
 	lossTooth("a holder that is up is given up", "(mb):\n\t\treturn stamp.Present", "(mb):\n\t\treturn stamp.Lost"),
 	lossTooth("a shutdown counts as a lost machine", " || mb.hasShutDown():", ":"),
 	lossTooth("a start command accepts a loss", "head.isStopped() || head.startedAgain()", "false"),

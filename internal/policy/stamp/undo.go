@@ -61,7 +61,7 @@ func AsSeen(r Record, found []Found) (Record, []Found) {
 			continue
 		}
 		for _, u := range r.Undone {
-			if f.Stamp.SameOwner(u.Stamp) {
+			if found[i].Stamp.SameOwner(u.Stamp) { // the earlier stamp may have been undone in its turn
 				found[i].Stamp, found[i].Original = u.Was, false
 			}
 		}

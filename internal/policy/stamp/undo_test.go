@@ -1,0 +1,18 @@
+package stamp
+
+import "testing"
+
+// The app has failed on b, moved to c with a copy, and failed there too. Then c has undone its start, and b its own.
+func TestACopyOutlastsTwoUndoneStarts(t *testing.T) {
+	onA := Stamp{ID: "id", Node: "a@h", Since: 1, Start: 1, Age: 1, Final: 1}
+	onB := Stamp{ID: "id", Node: "b@h", Since: 2, Start: 2, Age: 2, Final: 2}
+	onC := Stamp{ID: "id", Node: "c@h", Since: 3, Start: 3, Age: 3, Final: 3}
+	r := Record{Dirs: map[string]Entry{"/d": {Stamp: onC}}}
+	for _, earlier := range []Stamp{onB, onA} {
+		r = Undo(r, map[string]Before{"/d": {Entry{Stamp: earlier}, earlier}})
+	}
+	got := Judge(r, "c@h", []Found{{Name: "/d", Kept: true, Stamp: onC}})
+	if got.State != Fit || got.Holder != "a@h" || got.Incomplete {
+		t.Errorf("got %+v, want a complete copy of a@h", got)
+	}
+}

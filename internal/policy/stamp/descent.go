@@ -46,6 +46,9 @@ func BasesAfter(r Record, found []Found, entries []Entry) (bases []Stamp) {
 		if !f.Stamp.SameOwner(r.Dirs[f.Name].Stamp) && !r.isAncestor(f) { // the record does not know where this data comes from
 			own = nil
 		}
+		if r.hasFinalStamp(f) { // later starts of that owner have changed nothing
+			f.Stamp.Final = max(f.Stamp.Final, r.Dirs[f.Name].Start)
+		}
 		if !f.Stamp.SameOwner(entries[i].Stamp) {
 			own = append(own, f.Stamp)
 		}

@@ -16,3 +16,17 @@ func TestACopyOutlastsTwoUndoneStarts(t *testing.T) {
 		t.Errorf("got %+v, want a complete copy of a@h", got)
 	}
 }
+
+// The second start on a has changed nothing, so b begins on a copy from before it.
+func TestAnUndoneStartLeavesNothingToSetAside(t *testing.T) {
+	first := Stamp{ID: "id", Node: "a@h", Since: 1, Start: 1, Age: 1, Final: 1}
+	second := Stamp{ID: "id", Node: "a@h", Since: 1, Start: 2, Age: 2, Final: 2}
+	onB := []Entry{{Stamp: Stamp{ID: "id", Node: "b@h", Since: 3, Start: 3, Age: 3}}}
+	r := Undo(Record{Dirs: map[string]Entry{"/d": {Stamp: second}}}, map[string]Before{"/d": {Entry{Stamp: first}, first}})
+	r.Bases = BasesAfter(r, []Found{{Name: "/d", Kept: true, Stamp: first}}, onB)
+	r.Dirs["/d"] = onB[0]
+	got, err := Replace(r, "a@h", []Found{{Name: "/d", Kept: true, Stamp: second}}, onB)
+	if err != nil || got[0].Unique {
+		t.Errorf("got %+v and %v", got, err)
+	}
+}

@@ -108,12 +108,17 @@ func (m *Machine) obstacle(a *app) (status.Standing, string) {
 	return "", ""
 }
 
+// isLack reports whether the node lacks the app's data, or fails its check eligible.
+func isLack(s status.Standing) bool {
+	return s == status.StandingNoData || s == status.StandingIneligible
+}
+
 // furtherLacks continues the error of an obstacle with what else this node lacks.
 func (a *app) furtherLacks(first status.Standing) (text string) {
 	if first == status.StandingNoData && a.lacksPass() && a.fitness.CheckStanding() == status.StandingIneligible {
 		text += ". It also fails the check eligible: " + a.fitness.CheckError()
 	}
-	if (first == status.StandingNoData || first == status.StandingIneligible) && a.fitness.IsUntried() {
+	if isLack(first) && a.fitness.IsUntried() {
 		text += ". Also, " + phrase.Untried + a.fitness.WhyFailed()
 	}
 	return text

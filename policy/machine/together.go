@@ -82,12 +82,17 @@ func (m *Machine) later(a *app) []*app {
 // any other reason takes precedence over a failed start.
 func (m *Machine) groupObstacle(a *app) (status.Standing, string) {
 	why, text := m.obstacle(a)
+	ofOthers := ""
 	for _, b := range m.later(a) {
-		if other, reason := m.obstacle(b); other != "" && other != status.StandingDenied && (why == "" || why == status.StandingFailed) {
-			why, text = other, b.blame(reason)
+		switch other, reason := m.obstacle(b); {
+		case other == "" || other == status.StandingDenied:
+		case why == "" || why == status.StandingFailed:
+			why, text = other, b.blame(reason)+b.furtherLacks(other)
+		case isLack(why) && isLack(other) && m.head(a) == a: // the status shows only the head's text
+			ofOthers += ". Also, " + b.blame(reason) + b.furtherLacks(other)
 		}
 	}
-	return why, text + a.furtherLacks(why)
+	return why, text + a.furtherLacks(why) + ofOthers
 }
 
 // commandFollower passes a command for a follower on to the head. A restart type applies only to the

@@ -60,3 +60,32 @@ func TestNoLackOfAStandbyHidesAnother(t *testing.T) {
 		}
 	}
 }
+
+func TestNoLackOfAMemberHidesThatOfAnother(t *testing.T) {
+	c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)), startedAtBoot(distributedApp(specOf("vip", "n1", "n2", "n3"))))
+	inOneGroup(c)
+	for i := range c.apps {
+		c.apps[i].HasData, c.apps[i].EligibleRetries = true, 3
+	}
+	for _, n := range c.nodes {
+		n.boot()
+		for _, a := range c.apps {
+			n.step(machine.DataChecked{App: a.App, Report: stamp.Report{State: stamp.Fit}})
+			n.step(machine.EligibilityChecked{App: a.App})
+		}
+	}
+	c.run(10 * time.Second)
+	lacks := []machine.Input{
+		machine.EligibilityChecked{App: "vip", Err: errors.New("a lack: the route is wrong")},
+		machine.DataChecked{App: "vip", Report: stamp.Report{State: stamp.Unfit, Problem: "a lack: the keys are missing"}},
+		machine.EligibilityChecked{App: "myapp", Err: errors.New("a lack: the file is wrong")},
+		machine.DataChecked{App: "myapp", Report: stamp.Report{State: stamp.Unfit, Problem: "a lack: the data is missing"}},
+	}
+	for i, lack := range lacks {
+		c.node("n2").step(lack)
+		c.run(time.Second)
+		if text := c.node("n1").m.Status().Apps[0].Candidates[1].Error; strings.Count(text, "a lack") != i+1 {
+			t.Errorf("%d lacks are told as %q", i+1, text)
+		}
+	}
+}

@@ -207,7 +207,7 @@ func (s *Store) Past(ctx context.Context, each func(policy.Record) error) error 
 
 func (m message) record(key policy.Key) policy.Record {
 	if why := m.howDeleted(); why != "" || m.Seq == 0 {
-		return policy.Record{Key: key, Rev: m.Seq, Damaged: why}
+		return policy.Record{Key: key, Rev: m.Seq, Damaged: why, Deleted: why != ""}
 	}
 	return decode(key, m.Seq, m.Data)
 }

@@ -240,7 +240,7 @@ func TestDeletedRecordsAreDamagedNotAbsent(t *testing.T) {
 			t.Fatal(err)
 		}
 		c, err := s.Read(t.Context(), key)
-		if err != nil || c.Rev == 0 || c.Damaged != remove.want || c.App != nil {
+		if err != nil || c.Rev == 0 || c.Damaged != remove.want || c.Deleted != strings.HasPrefix(remove.want, "deleted") || c.App != nil {
 			t.Errorf("expected %q: %+v, %v", remove.want, c, err)
 		}
 		if _, outcome, err := s.CAS(t.Context(), appWrite("app", 1, c.Rev, remove.want)); outcome != policy.OutcomeOK {

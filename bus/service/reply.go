@@ -16,6 +16,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/micro"
 
+	"github.com/regent/regent/internal/policy/fault"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/machine"
@@ -179,9 +180,7 @@ func decodeReply(msg *nats.Msg, reply any) error {
 		_ = json.Unmarshal(msg.Data, e) // if there is no body, keep the description from the header
 		e.Description = headerText(e.Description)
 		if e.Kind == "" && (e.Code == CodeRefused || e.Code == CodeUnknown) {
-			// Older nodes don't send Kind. Their Description has the form "kind: details".
-			reason, _, _ := strings.Cut(e.Description, ":")
-			e.Kind = machine.RefusalKind(reason)
+			e.Kind = machine.RefusalKind(fault.KindOfRefusal(e.Description))
 		}
 		return e
 	}

@@ -246,8 +246,9 @@ func (s *setup) checkVoters(ctx context.Context, joins, isNew bool) error {
 	host, _, _ := net.SplitHostPort(s.config.OwnAddress(s.self, addresses).Client)
 	env, _ := os.ReadFile(s.env) // behind NAT, it has --listen
 	what, isVoter, running, silent := title(s.command), slices.Contains(voters, s.self), []string{}, []string{}
-	for _, check := range doctor.Ports(ctx, addresses, voters, s.self, !isNew) {
-		if n := strings.TrimPrefix(check.Name, "ports of "); check.Result == doctor.Failed {
+	addresses = slices.DeleteFunc(addresses, func(a config.Address) bool { return !slices.Contains(voters, a.Node) })
+	for i, check := range doctor.Ports(ctx, addresses, voters, s.self, !isNew) {
+		if n := string(addresses[i].Node); check.Result == doctor.Failed {
 			return failure(what, "%s. Does a node run here already?", check.Detail).withHint(check.Hint)
 		} else if n != string(s.self) && check.Result == doctor.OK {
 			running = append(running, n)

@@ -3,7 +3,6 @@ package machine
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/regent/regent/policy"
@@ -78,7 +77,7 @@ func (m *Machine) learnOrder(c policy.Record) {
 		return
 	}
 	m.markChanged() // the next heartbeat tells the caller's node that this node follows the order
-	r.damaged = c.Damaged != "" && !strings.HasPrefix(c.Damaged, "deleted")
+	r.damaged = c.Damaged != "" && !c.Deleted
 	if c.Key.Kind == policy.KeyDrain && r.isUnknown() {
 		m.assumeOrder(r, policy.OrderDrain)
 	}

@@ -57,7 +57,7 @@ func names(nodes []node.Name) string { return status.Join(nodes, ", ") }
 const dialMax = time.Second
 
 // Ports checks that the ports of the other voters answer, and that the given node's ports are free. If
-// that node already runs on this machine (runsHere), its ports must answer instead.
+// that node already runs on this machine (runsHere), its ports must answer instead. The checks have the order of the addresses.
 func Ports(ctx context.Context, addresses []config.Address, voters []node.Name, self node.Name, runsHere bool) []Check {
 	ofVoters := slices.DeleteFunc(slices.Clone(addresses), func(a config.Address) bool { return !slices.Contains(voters, a.Node) })
 	return async.Map(ofVoters, func(a config.Address) Check {

@@ -64,3 +64,9 @@ func OfWait(sent Fault, text string) Fault {
 	}
 	return Other
 }
+
+// KindOfRefusal returns the kind of a refusal that came without one. Its text has the form "kind: details".
+func KindOfRefusal(text string) string {
+	kind, _, _ := strings.Cut(text, ":")
+	return kind
+}

@@ -68,6 +68,9 @@ var ErrShared = errors.New("is shared with the owner or on a network file system
 type Replacement struct {
 	Dir    int  // the index of the Found
 	Unique bool // it may have writes that the copy lacks
+
+	OwnStamp bool        // this node has written the stamp as the owner, so the files that are no newer have reached the next one
+	Until    policy.Time // not 0: that holds only up to this time, because the next owner has begun on an earlier stamp
 }
 
 // Replace returns a Replacement for each offered stamp, or why the standby must keep what it has.
@@ -80,6 +83,7 @@ func Replace(r Record, self node.Name, found []Found, offered []Entry) ([]Replac
 			return nil, fmt.Errorf("%s %w", f.Name, ErrShared)
 		}
 	}
+	onDisk := found
 	r, found = AsSeen(r, found)
 	dirOf := map[string]int{}
 	for i, f := range found {
@@ -96,7 +100,11 @@ func Replace(r Record, self node.Name, found []Found, offered []Entry) ([]Replac
 		case !known || !e.Valid() || e.Node == self || r.Accepted != "" || !e.SameOwner(r.latest(f)):
 			return nil, fmt.Errorf("%s is not known to have the latest data", e.Node)
 		}
-		all = append(all, Replacement{Dir: i, Unique: !r.isIn(self, f, e.Stamp)})
+		next := Replacement{Dir: i, Unique: !r.isIn(self, f, e.Stamp), OwnStamp: f.Stamp.Node == self}
+		if base, ok := r.base(f.Stamp); ok && next.OwnStamp && base.Age < onDisk[i].Stamp.Age {
+			next.Until = base.Time.Add(time.Millisecond) // it is rounded down
+		}
+		all = append(all, next)
 	}
 	return all, nil
 }

@@ -30,3 +30,32 @@ func TestAnUndoneStartLeavesNothingToSetAside(t *testing.T) {
 		t.Errorf("got %+v and %v", got, err)
 	}
 }
+
+// A user may have put files there since the stamp that has reached the next owner.
+func TestALaterStampCoversNoFurtherFiles(t *testing.T) {
+	copied := Stamp{ID: "id", Node: "a@h", Since: 1, Start: 1, Age: 1, Time: 1000, Final: 1}
+	again, onC := copied.Later(5000), copied.Later(5000)
+	again.Start, again.Final = 2, 2
+	onC.Node, onC.Since, onC.Start, onC.Final = "c@h", 2, 2, 2
+	for name, c := range map[string]struct {
+		has    Stamp
+		undone bool
+		want   Replacement
+	}{
+		"a planned move":               {copied, false, Replacement{OwnStamp: true}},
+		"an idle job":                  {copied.Later(5000), false, Replacement{OwnStamp: true, Until: 1001}},
+		"an undone start":              {again, true, Replacement{OwnStamp: true, Until: 1001}},
+		"an undone start on a standby": {onC, true, Replacement{}},
+	} {
+		r := recordWith(c.has)
+		if c.undone {
+			r = Undo(r, map[string]Before{"/d": {Entry{Stamp: copied}, copied}})
+		}
+		next := startedOn(t, r, "b@h", copied)
+		next.Undone = r.Undone
+		got, err := Replace(next, c.has.Node, keptDir(c.has), []Entry{next.Dirs["/d"]})
+		if err != nil || got[0] != c.want {
+			t.Errorf("%s: got %+v and %v", name, got, err)
+		}
+	}
+}

@@ -189,8 +189,7 @@ func (a *attempt) choose(ctx context.Context, o offer) (wanted choice, targets [
 			return wanted, nil, err
 		}
 		wanted.Dirs = append(wanted.Dirs, i)
-		ownStamp := own.Found[r.Dir].Stamp.Node == a.node.Self
-		targets = append(targets, dircopy.Target{Path: place.Path, Unique: r.Unique, OwnStamp: ownStamp})
+		targets = append(targets, dircopy.Target{Path: place.Path, Unique: r.Unique, OwnStamp: r.OwnStamp, Until: r.Until})
 	}
 	return wanted, targets, nil
 }

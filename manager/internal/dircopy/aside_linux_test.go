@@ -1,6 +1,11 @@
 package dircopy
 
-import "testing"
+import (
+	"testing"
+	"time"
+
+	"github.com/regent/regent/policy"
+)
 
 func TestFilesFromBeforeTheFirstCopyAreSetAside(t *testing.T) {
 	t.Parallel()
@@ -78,4 +83,14 @@ func TestADirectoryThatWasMovedInAfterTheStampIsSetAside(t *testing.T) {
 	p.sh(`mv "$B/photos" "$T"`)
 	p.request.Targets[0].OwnStamp = true
 	p.copyExactly("photos/old/f=1", "photos/z=1")
+}
+
+func TestAStampThatHasNotReachedTheNextOwnerCoversNoFile(t *testing.T) {
+	t.Parallel()
+	p := newPair(t)
+	p.sh(`mkdir -p "$T"; echo 1 >"$T/routine"`)
+	until := policy.TimeOf(time.Now()).Add(time.Millisecond)
+	p.sh(`sleep 0.05; echo 2 >"$T/input"; echo idle >"$T/.regent-stamp-web"`) // the clock of files lags by a tick
+	p.request.Targets[0].OwnStamp, p.request.Targets[0].Until = true, until
+	p.copyExactly("input=2")
 }

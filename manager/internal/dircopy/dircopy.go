@@ -8,6 +8,8 @@ package dircopy
 import (
 	"errors"
 	"io/fs"
+
+	"github.com/regent/regent/policy"
 )
 
 var (
@@ -33,8 +35,9 @@ type Source struct {
 // Target is a directory of a standby.
 type Target struct {
 	Path     string
-	Unique   bool // any of its files may exist nowhere else
-	OwnStamp bool // this node has written its stamp, as the owner
+	Unique   bool        // any of its files may exist nowhere else
+	OwnStamp bool        // this node has written its stamp, as the owner
+	Until    policy.Time // not 0: the stamp covers no file that is newer than this
 }
 
 // Request describes one copy.

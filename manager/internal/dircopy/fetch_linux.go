@@ -11,6 +11,7 @@ import (
 
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/disk"
+	"github.com/regent/regent/policy"
 )
 
 // passesMax limits how often one copy looks for files that the app has renamed meanwhile.
@@ -89,7 +90,7 @@ func (k *Keeper) fetchAll(t *talk, r Request, m *meter, result *Fetched) error {
 		f := fetch{
 			site: s, talk: t, meter: m, files: scanner{advance: t.advance},
 			question: question{Source: i, Sources: len(r.Targets), Last: r.Last},
-			unique:   target.Unique, ownStamp: target.OwnStamp, numericIDs: r.NumericIDs,
+			unique:   target.Unique, ownStamp: target.OwnStamp, until: target.Until, numericIDs: r.NumericIDs,
 			change: change{Path: target.Path},
 		}
 		err = f.run(ownPrefix + string(k.app))
@@ -119,6 +120,7 @@ type fetch struct {
 	files            scanner
 	question         question
 	unique, ownStamp bool
+	until            policy.Time
 	numericIDs       bool
 
 	stirred  bool           // the last listing may lack a renamed file

@@ -39,13 +39,17 @@ func (f *fetch) recordOwnFiles(stampName string) error {
 	if err != nil || !stamp.isRegular() || f.unique {
 		return err
 	}
+	covered := stamp.mtime
+	if f.until != 0 {
+		covered = min(covered, f.until.UTC().UnixNano())
+	}
 	former := read(f.former.each)
 	defer former.stop()
 	newer := "" // the last name that is newer than the stamp; a moved directory brings files with old ctimes
 	return f.record.write(true, func(add func(entry) error) error {
 		return f.ownFiles(func(e entry) error {
 			isNewer := isBelow(e.path, newer)
-			if !isNewer && e.path != top && e.ours.ctime > stamp.mtime {
+			if !isNewer && e.path != top && e.ours.ctime > covered {
 				isNewer, newer = true, e.path
 			}
 			if isNewer || !f.ownStamp {

@@ -20,6 +20,12 @@ const (
 	longestAim = 350 * time.Millisecond // a sender never fills a queue beyond this round trip
 	step       = 1 << 10                // all senders grow by these bytes in a round trip, so their shares even out
 
+	// A link with a short queue drops packets before a round trip grows much. TCP then stalls for 200 ms or more, and
+	// so do the heartbeats. After such a stall, a sender adds less to a round trip for a while.
+	stall            = 200 * time.Millisecond
+	cautiousQueueing = 8 * time.Millisecond
+	cautiousFor      = 2 * time.Minute
+
 	// A window starts anew after this many round trips. The queue then drains, and so a sender that has begun behind
 	// the queue of another one sees the empty path.
 	tripsPerCycle = 200
@@ -81,18 +87,33 @@ type path struct {
 	known bool
 	base  time.Duration
 
+	cautious  bool
+	stalledAt time.Duration
+
 	lateTrips int // in a row
 	lateSince time.Duration
 	lateLeast time.Duration
 }
 
-func (p *path) aim() time.Duration { return min(p.base+queueing, longestAim) }
+func (p *path) aim() time.Duration {
+	if p.cautious { // a long path has more jitter
+		return min(p.usualAim(), p.base+cautiousQueueing+p.base/4)
+	}
+	return p.usualAim()
+}
 
-func (p *path) cycle() time.Duration { return tripsPerCycle * p.aim() }
+func (p *path) usualAim() time.Duration { return min(p.base+queueing, longestAim) }
+
+func (p *path) cycle() time.Duration { return tripsPerCycle * p.usualAim() }
 
 func (p *path) measure(trip, now time.Duration) {
 	if !p.known || trip < p.base {
 		p.known, p.base = true, trip
+	}
+	if trip >= p.base+stall {
+		p.cautious, p.stalledAt = true, now
+	} else if now-p.stalledAt > cautiousFor {
+		p.cautious = false
 	}
 	if trip <= p.aim() {
 		p.lateTrips = 0

@@ -88,6 +88,20 @@ func TestLinkChanges(t *testing.T) {
 	}
 }
 
+func TestQueueIsShorterForAWhileAfterAStall(t *testing.T) {
+	l := link{rate: tenMbit, trip: ms, senders: []*Window{{}, {}}}
+	l.run(3 * time.Second)
+	l.freeAt += 250 * ms // TCP repeats a lost packet
+	l.run(2 * time.Second)
+	if longest, all, _ := l.run(time.Minute); longest > 17*ms || all < tenMbit*9/10 {
+		t.Errorf("after a stall, the queue is %v long, and all send %d B/s", longest, all)
+	}
+	l.run(cautiousFor)
+	if longest, _, _ := l.run(time.Minute); longest < queueing/2 {
+		t.Errorf("long after the stall, the queue is only %v long", longest)
+	}
+}
+
 func TestTrickleEarnsNoBurst(t *testing.T) {
 	var w Window
 	for now := ms; now < 5*time.Second; now += ms {

@@ -273,9 +273,10 @@ func (c *Copier) Hold(ctx context.Context, user policy.App) (release func(), _ e
 		c.attempt.cancel()
 	}
 	c.mu.Unlock()
+	started := policy.TimeOf(time.Now())
 	release = sync.OnceFunc(func() {
 		if user != c.app {
-			c.node.Stamps.Touch(c.node.life, c.app, c.present().Dirs)
+			c.node.Stamps.Touch(c.node.life, c.app, c.present().Dirs, started)
 		}
 		c.mu.Lock()
 		defer c.mu.Unlock()

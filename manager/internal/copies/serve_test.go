@@ -140,6 +140,33 @@ func TestNoCopyIsFinalWhileAnotherMemberRuns(t *testing.T) {
 	wantFinal(1)
 }
 
+func TestAStampCoversOnlyTheMembersThatHaveRunWithIt(t *testing.T) {
+	h := newHolder(t)
+	file := filepath.Join(h.dir, stamps.FileName("web"))
+	coversAfter := func(run func()) bool {
+		release, err := h.Hold(t.Context(), "php")
+		must(t, err)
+		run()
+		old := time.Unix(1e9, 0)
+		must(t, os.Chtimes(file, old, old))
+		release()
+		info, err := os.Stat(file)
+		must(t, err)
+		return info.ModTime().After(old)
+	}
+	if coversAfter(func() {}) {
+		t.Error("a failed start of php has covered the files that a user added while web was stopped")
+	}
+	webEnds := func() {
+		text, err := stamps.TextForCopy(stamp.Entry{Stamp: finalStamp.Later(policy.TimeOf(time.Now()))})
+		must(t, err)
+		must(t, os.WriteFile(file, text, 0o644))
+	}
+	if !coversAfter(webEnds) {
+		t.Error("the stamp does not cover what php has written after the end of web")
+	}
+}
+
 func TestTheStandbysShareTheBandwidth(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		const megabyte = 1_000_000

@@ -71,12 +71,14 @@ func (st *Stamper) AwaitRecord(ctx context.Context, app policy.App) error {
 
 // Touch gives this node's final stamps the present time. Files that are newer than a stamp count as written by somebody else,
 // and are set aside after a move. But other members of the group may write until they have ended too.
-func (st *Stamper) Touch(ctx context.Context, app policy.App, dirs []Dir) {
+//
+// A stamp from before the start of that member stays as it is, because a user may have added files since.
+func (st *Stamper) Touch(ctx context.Context, app policy.App, dirs []Dir, started policy.Time) {
 	now := time.Now()
 	touched := async.Go(func() {
 		for _, d := range dirs {
 			o := d.open(ctx, app)
-			if o.Stamp.Node == st.Self && o.Stamp.Final != 0 {
+			if o.Stamp.Node == st.Self && o.Stamp.Final != 0 && o.Stamp.Time >= started {
 				_ = o.root.Chtimes(o.file, now, now) // at worst, too much is set aside
 			}
 			o.close()

@@ -121,7 +121,7 @@ type client struct {
 	warned      sync.Map // the remarks that the command has printed
 
 	onRefused     atomic.Pointer[context.CancelCauseFunc]
-	onEachRefusal atomic.Pointer[func(since time.Time)] // is called at once; onRefused only after refusalGrace
+	onEachRefusal atomic.Pointer[func(err error, since time.Time)] // is called at once; onRefused only after refusalGrace
 }
 
 // cancelOnLoginRefusal returns a context that ends when the servers no longer accept the login. The caller must defer
@@ -138,7 +138,7 @@ func (c *client) cancelOnLoginRefusal(ctx context.Context, result *error) (_ con
 
 func (c *client) refused(err error, since time.Time) {
 	if f := c.onEachRefusal.Load(); f != nil {
-		(*f)(since)
+		(*f)(err, since)
 	}
 	if cancel := c.onRefused.Load(); cancel != nil && time.Since(since) >= refusalGrace {
 		(*cancel)(err)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/regent/regent/bus"
@@ -26,6 +27,8 @@ const (
 	compareEvery = 500 * time.Millisecond
 	compareMax   = time.Minute
 	cookieTurn   = 500 * time.Millisecond // enough for a few attempts to connect
+
+	jobRefusedMax = 30 * time.Second // a job must not wait for ever for its login, or the runs of cron would pile up
 )
 
 // runStore is the connection of a candidate.
@@ -72,14 +75,18 @@ func (f *runFlags) connectForRun(ctx context.Context, fail context.CancelCauseFu
 		f.print(candidate.Note{Warning: true, Text: "this candidate uses the cluster of another \"regent run --peers\" (" + server + "). If its other candidates don't, add --server"})
 	}
 	s := &runStore{client: c, close: func() { c.close(); stopVoter() }}
-	c.onEachRefusal.Store(new(func(since time.Time) {
+	var warnedSince atomic.Int64
+	c.onEachRefusal.Store(new(func(err error, since time.Time) {
 		if s.tryOtherCookie(since) {
 			loginChanged()
 		}
+		switch lasts := time.Since(since); {
+		case f.job.Once && lasts >= jobRefusedMax:
+			fail(campaign.Failure{Reason: candidate.GaveUp, Text: err.Error(), Hint: "check the login or the cookie, and start regent run again"})
+		case lasts >= refusalGrace && warnedSince.Swap(since.UnixNano()) != since.UnixNano():
+			f.print(candidate.Note{Warning: true, Text: err.Error() + ". This process keeps trying", Hint: "check the login or the cookie"})
+		}
 	}))
-	c.onRefused.Store(new(context.CancelCauseFunc(func(err error) {
-		fail(campaign.Failure{Reason: candidate.GaveUp, Text: err.Error(), Hint: "check the login or the cookie, and start regent run again"})
-	})))
 	if len(f.peers) == 0 { // peers check one another
 		s.lookForSecondCluster(ctx, fail)
 	}

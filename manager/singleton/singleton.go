@@ -47,8 +47,8 @@ var ErrLost = errors.New("the lease of the singleton is lost")
 //   - If ctx ends, Run keeps the lease until fn has returned. A standby returns the cause of ctx.
 //
 // When fn returns, nothing that it has started may still work. Run also returns if NATS has no JetStream,
-// refuses a permission, or if nc is closed. So connect with nats.MaxReconnects(-1). If the server stops
-// answering, Run makes nc reconnect.
+// refuses a permission, or if nc is closed. So connect with nats.MaxReconnects(-1) and
+// nats.IgnoreAuthErrorAbort(). If the server stops answering, Run makes nc reconnect.
 func Run(ctx context.Context, nc *nats.Conn, name string, fn func(ctx context.Context, epoch uint64) error) error {
 	return Options{}.Run(ctx, nc, name, fn)
 }
@@ -71,6 +71,10 @@ func (o Options) Run(ctx context.Context, nc *nats.Conn, name string, fn func(ct
 	}
 	config.Command, config.Priority = "a function in a Go program", o.Priority
 	log := cmp.Or(o.Logger, slog.Default())
+	if !nc.Opts.AllowReconnect || nc.Opts.MaxReconnect >= 0 || !nc.Opts.IgnoreAuthErrorAbort {
+		log.Warn(name+": an outage of NATS or a refused login can close the connection, and end the singleton in this process",
+			"hint", "connect with nats.MaxReconnects(-1) and nats.IgnoreAuthErrorAbort()")
+	}
 	c := campaign.Options{Config: config, Conn: nc, Store: kv.Options{Cluster: string(cluster), Recreate: true}}
 	if o.Domain != "" {
 		c.Store.APIPrefix = "$JS." + o.Domain + ".API"

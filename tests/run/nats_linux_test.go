@@ -196,7 +196,7 @@ func TestPowerFailureLosesAClaim(t *testing.T) {
 	}
 }
 
-func TestLoginIsTakenAway(t *testing.T) {
+func TestLoginIsTakenAwayForAWhile(t *testing.T) {
 	rig.Slow(t)
 	w := newWorld(t)
 	s, options := w.ownNATS(server.Options{JetStream: true})
@@ -204,7 +204,11 @@ func TestLoginIsTakenAway(t *testing.T) {
 	w.started(1)
 	s.Shutdown()
 	options.Username, options.Password = "u", "p"
+	refusing, _ := w.ownNATS(options)
+	owner.says("refused by the NATS server.*keeps trying")
+	w.must("flock lock true")
+	refusing.Shutdown()
+	options.Username, options.Password = "", ""
 	w.ownNATS(options)
-	owner.exits(125, "refused by the NATS server.*\nhint: check the login")
-	w.must("flock -n lock true")
+	w.started(2)
 }

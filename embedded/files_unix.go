@@ -3,7 +3,6 @@
 package embedded
 
 import (
-	"math"
 	"os"
 	"syscall"
 )
@@ -22,12 +21,3 @@ func openLocked(path string) (*os.File, error) {
 }
 
 const errLocked = syscall.EWOULDBLOCK
-
-// maxOpenFiles returns how many files and connections this process may have open.
-func maxOpenFiles() uint64 {
-	var l syscall.Rlimit
-	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &l) != nil {
-		return math.MaxUint64
-	}
-	return uint64(l.Cur)
-}

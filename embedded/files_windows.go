@@ -1,7 +1,6 @@
 package embedded
 
 import (
-	"math"
 	"os"
 	"syscall"
 )
@@ -20,5 +19,3 @@ func openLocked(path string) (*os.File, error) {
 }
 
 const errLocked = syscall.Errno(32) // ERROR_SHARING_VIOLATION
-
-func maxOpenFiles() uint64 { return math.MaxUint64 }

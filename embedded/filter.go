@@ -40,6 +40,7 @@ type filter struct {
 	onRefusal func(error) // called when the filter answers a request with an error
 	checked   []byte      // checked bytes of the current command that the server has not read yet
 	connected bool
+	relayed   bool // the client must not learn the addresses of the servers
 }
 
 func newFilter(r io.Reader, onRefusal func(error)) *filter {
@@ -76,6 +77,9 @@ func (f *filter) next() ([]byte, error) {
 	switch verb, args := strings.ToUpper(words[0]), words[1:]; {
 	case verb == "CONNECT" && !f.connected: // a second CONNECT would change the account
 		f.connected = true
+		if f.relayed {
+			return withoutUpdates(line), nil
+		}
 		return line, nil
 	case verb == "PING", verb == "PONG", verb == "UNSUB":
 		return line, nil
@@ -89,6 +93,15 @@ func (f *filter) next() ([]byte, error) {
 		return f.publish(args[:len(args)-2], args[len(args)-2], args[len(args)-1])
 	}
 	return nil, refuse("expected one CONNECT, then PUB, HPUB, SUB, UNSUB, PING or PONG")
+}
+
+// withoutUpdates changes a CONNECT, so that the server sends no INFO after its greeting. In JSON, the last value of a key counts.
+func withoutUpdates(connect []byte) []byte {
+	end := bytes.LastIndexByte(connect, '}')
+	if end < 0 {
+		return connect // the server refuses it
+	}
+	return slices.Concat(connect[:end], []byte(`,"protocol":0`), connect[end:])
 }
 
 // notOneWord reports whether some part of nats-server would split or change the text.

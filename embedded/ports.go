@@ -22,6 +22,7 @@ import (
 	"github.com/regent/regent/embedded/internal/natsd"
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/listener"
+	"github.com/regent/regent/internal/relay"
 	"github.com/regent/regent/internal/resolve"
 )
 
@@ -78,7 +79,7 @@ func (routeResolver) LookupHost(ctx context.Context, host string) ([]string, err
 }
 
 // maxClientConns limits clients to half of the files that the process may open.
-func maxClientConns() int { return int(min(maxOpenFiles()/2, server.DEFAULT_MAX_CONNECTIONS)) }
+func maxClientConns() int { return int(min(listener.MaxOpenFiles()/2, server.DEFAULT_MAX_CONNECTIONS)) }
 
 // limitedPort closes new connections while all its slots are taken.
 type limitedPort struct {
@@ -192,10 +193,13 @@ func (c *clientConn) handshake() (io.Reader, error) {
 		c.log.conn(slog.LevelWarn, c.RemoteAddr().String(), fromClient, natsd.Problem{Kind: natsd.Handshake, Text: err.Error()})
 		return nil, err
 	}
-	if cred.HasAllRights(c.ConnectionState().PeerCertificates[0]) {
+	cert := c.ConnectionState().PeerCertificates[0]
+	if cred.HasAllRights(cert) {
 		return c.Conn, c.nodes.add(c)
 	}
-	return newFilter(c.Conn, c.logFiltered), nil
+	f := newFilter(c.Conn, c.logFiltered)
+	f.relayed = strings.HasSuffix(cert.Subject.CommonName, relay.Mark)
+	return f, nil
 }
 
 func (c *clientConn) logFiltered(err error) {

@@ -36,7 +36,8 @@ const key = "count"
 // openState connects with the app's own credentials. The very first instance creates the bucket.
 func openState(ctx context.Context, s manager.Start) (*state, error) {
 	nc, err := nats.Connect(s.NATS.URL, nats.UserJWT(s.NATS.Token, s.NATS.Sign),
-		nats.Secure(s.NATS.TLS()), nats.CustomInboxPrefix(s.NATS.Inbox), nats.MaxReconnects(-1))
+		nats.Secure(s.NATS.TLS()), nats.CustomInboxPrefix(s.NATS.Inbox),
+		nats.MaxReconnects(-1), nats.IgnoreAuthErrorAbort(), nats.PingInterval(time.Second))
 	if err != nil {
 		return nil, err
 	}

@@ -47,5 +47,5 @@ func (e environment) connect() (*nats.Conn, error) {
 		nats.RootCAs(os.Getenv("REGENT_NATS_CA")),
 		nats.ClientCert(os.Getenv("REGENT_NATS_CERT"), os.Getenv("REGENT_NATS_KEY")),
 		nats.CustomInboxPrefix(os.Getenv("REGENT_NATS_INBOX")),
-		nats.MaxReconnects(-1), nats.ReconnectWait(100*time.Millisecond))
+		nats.MaxReconnects(-1), nats.IgnoreAuthErrorAbort(), nats.PingInterval(time.Second), nats.ReconnectWait(100*time.Millisecond))
 }

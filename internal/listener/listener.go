@@ -1,4 +1,4 @@
-// Package listener frees the port of a listener at once.
+// Package listener frees the port of a listener at once, and knows how many connections a process may have.
 //
 // A new child has a copy of each socket until it calls exec. So in a process that starts programs, a closed listener
 // can keep its port for a moment, and the next attempt to listen there fails.

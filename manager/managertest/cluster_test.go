@@ -16,6 +16,7 @@ import (
 
 	"github.com/regent/regent/bus/proc"
 	"github.com/regent/regent/internal/testkit/promise"
+	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/manager/managertest"
 )
@@ -52,11 +53,7 @@ func (w *web) Stop(context.Context) error { w.events <- "stopped on " + string(w
 
 // start starts a cluster with the app web. The function checks the next events of the app.
 func start(t *testing.T, yaml string) (*managertest.Cluster, func(...string)) {
-	file := filepath.Join(t.TempDir(), "cluster.yaml")
-	if err := os.WriteFile(file, []byte(yaml), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	config, err := manager.LoadConfig(file)
+	config, err := manager.LoadConfig(writeConfig(t, yaml))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -171,4 +168,41 @@ func TestMistakesFailAtOnce(t *testing.T) {
 			t.Errorf("got %q, want %q", r.text, want)
 		}
 	}
+}
+
+// The client has the default settings of nats.go: it shuffles servers, learns more of them, and pings every two minutes.
+func TestAppKnowsOnlyItsNodeAndOutlivesItsVoter(t *testing.T) {
+	t.Parallel()
+	config, err := manager.LoadConfig(writeConfig(t, "lease: 30s\nservers: [a@h, b@h, c@h]\ndistributed: [{app: web, nodes: [n1@h]}]"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	starts := make(chan manager.Start, 10)
+	app := manager.Func(func(ctx context.Context, s manager.Start) error {
+		starts <- s
+		<-ctx.Done()
+		return nil
+	})
+	c := managertest.Start(t, manager.Options{Config: config, Apps: map[string]func() manager.Application{"web": func() manager.Application { return app }}})
+	s := <-starts
+	var nc *nats.Conn
+	wait.For(t, "the app connects", func() bool {
+		nc, err = nats.Connect(s.NATS.URL, nats.UserJWT(s.NATS.Token, s.NATS.Sign), nats.Secure(s.NATS.TLS()))
+		return err == nil
+	})
+	defer nc.Close()
+	lost := nc.ConnectedServerName()
+	c.Kill(manager.NodeName(lost))
+	wait.For(t, "another voter answers", func() bool { return nc.FlushTimeout(time.Second) == nil && nc.ConnectedServerName() != lost })
+	if known := nc.Servers(); len(known) != 1 {
+		t.Errorf("the client knows %v", known)
+	}
+}
+
+func writeConfig(t *testing.T, text string) string {
+	file := filepath.Join(t.TempDir(), "cluster.yaml")
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return file
 }

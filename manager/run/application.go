@@ -79,9 +79,12 @@ type Owner interface{ Processes() *proc.System }
 // With the client library for Go:
 //
 //	nats.Connect(s.NATS.URL, nats.UserJWT(s.NATS.Token, s.NATS.Sign),
-//		nats.Secure(s.NATS.TLS()), nats.CustomInboxPrefix(s.NATS.Inbox))
+//		nats.Secure(s.NATS.TLS()), nats.CustomInboxPrefix(s.NATS.Inbox),
+//		nats.MaxReconnects(-1), nats.IgnoreAuthErrorAbort(), nats.PingInterval(time.Second))
+//
+// With several voters, the URL is a port of the app's own node. The node leads it to a voter that works.
 type NATS struct {
-	URL   string // servers, separated by commas
+	URL   string // valid on this machine, until the node ends
 	Inbox string // prefix of the subjects for replies
 	Store string // the app can't delete a stream or a bucket with this name
 	Token func() (string, error)

@@ -15,6 +15,7 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/disk"
+	"github.com/regent/regent/internal/relay"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/osproc"
 	"github.com/regent/regent/manager/run/samehost"
@@ -22,7 +23,8 @@ import (
 
 // AppLogins makes a NATS login for each instance, and renews the logins when the cookie changes.
 type AppLogins struct {
-	URLs      func() []string // this node's own server is first
+	URLs      func() []string // of all voters; this node's own server is first
+	Relay     string          // the URL of this node's relay
 	Authority *cred.CurrentAuthority
 
 	// mu is held while a login is made, so that renew() misses no login. Never hold it during a write:
@@ -31,13 +33,29 @@ type AppLogins struct {
 	running map[*cred.Login]func(*cred.Login) error // the function gives the renewed login to its instance
 }
 
+// route says how an instance reaches NATS.
+type route struct {
+	url  string // servers, separated by commas
+	mark string // ends the name of the login
+}
+
+func (l *AppLogins) direct() route { return route{url: strings.Join(l.URLs(), ",")} }
+
+// local is for an instance in the network of its node. With one voter, a relay would have no other server to offer.
+func (l *AppLogins) local() route {
+	if len(l.URLs()) <= 1 {
+		return l.direct()
+	}
+	return route{url: l.Relay, mark: relay.Mark}
+}
+
 // create makes a NATS user in the app's account. The user is renewed until ctx ends.
-func (l *AppLogins) create(ctx context.Context, s run.Start, deliver func(*cred.Login) error) (*cred.Login, bus.AppRights, error) {
+func (l *AppLogins) create(ctx context.Context, s run.Start, via route, deliver func(*cred.Login) error) (*cred.Login, bus.AppRights, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	rights := bus.Cluster(s.Cluster).AppRights(s.App)
 	login, err := l.Authority.Get().NewLogin(cred.Grant{
-		Name: fmt.Sprintf("app %s at %s", s.App, s.Node), App: string(s.App), Deny: rights.Deny,
+		Name: fmt.Sprintf("app %s at %s%s", s.App, s.Node, via.mark), App: string(s.App), Deny: rights.Deny,
 	})
 	if err != nil {
 		return nil, rights, fmt.Errorf("NATS login of the app: %w", err)
@@ -57,12 +75,13 @@ func (l *AppLogins) create(ctx context.Context, s run.Start, deliver func(*cred.
 // ForGo gives an app in Go its login.
 func (l *AppLogins) ForGo(ctx context.Context, s *run.Start) error {
 	start, rights := *s, bus.Cluster(s.Cluster).AppRights(s.App)
+	via := l.local()
 	login := cred.LazyLogin(func() (*cred.Login, error) { // most apps never connect, and a login takes half a millisecond
-		login, _, err := l.create(ctx, start, func(*cred.Login) error { return nil }) // the app shares the login's memory
+		login, _, err := l.create(ctx, start, via, func(*cred.Login) error { return nil }) // the app shares the login's memory
 		return login, err
 	})
 	s.NATS = &run.NATS{
-		URL: strings.Join(l.URLs(), ","), Inbox: rights.Inbox, Store: rights.Store, Stream: rights.Store, //lint:ignore SA1019 old programs read Stream
+		URL: via.url, Inbox: rights.Inbox, Store: rights.Store, Stream: rights.Store, //lint:ignore SA1019 old programs read Stream
 		Token: login.Token, Sign: login.Sign, TLS: login.TLS,
 	}
 	return nil
@@ -73,10 +92,19 @@ const rewriteMax = 20 * time.Second
 
 // ForCommand writes a login into dir. A command reads the files again when it reconnects.
 func (l *AppLogins) ForCommand(ctx context.Context, s run.Start, dir string, owner osproc.User) (osproc.NATS, error) {
+	return l.write(ctx, s, l.local(), dir, owner)
+}
+
+// ForContainers is like ForCommand, but names all voters: a container can't reach the relay on the loopback interface.
+func (l *AppLogins) ForContainers(ctx context.Context, s run.Start, dir string, owner osproc.User) (osproc.NATS, error) {
+	return l.write(ctx, s, l.direct(), dir, owner)
+}
+
+func (l *AppLogins) write(ctx context.Context, s run.Start, via route, dir string, owner osproc.User) (osproc.NATS, error) {
 	var writing sync.Mutex // one write at a time, so that the last write has the newest login
 	writing.Lock()
 	defer writing.Unlock()
-	login, rights, err := l.create(ctx, s, func(login *cred.Login) error {
+	login, rights, err := l.create(ctx, s, via, func(login *cred.Login) error {
 		err := samehost.AwaitDisk(rewriteMax, func() error {
 			writing.Lock()
 			defer writing.Unlock()
@@ -95,7 +123,7 @@ func (l *AppLogins) ForCommand(ctx context.Context, s run.Start, dir string, own
 	}
 	in := func(name string) string { return filepath.Join(dir, name) }
 	return osproc.NATS{
-		URL: strings.Join(l.URLs(), ","), Inbox: rights.Inbox,
+		URL: via.url, Inbox: rights.Inbox,
 		Creds: in(cred.FileCreds), CA: in(cred.FileCA), Cert: in(cred.FileCert), Key: in(cred.FileKey),
 	}, login.Write(dir)
 }

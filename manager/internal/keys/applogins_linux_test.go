@@ -84,7 +84,7 @@ func TestHangingLoginFileBlocksNoOtherApp(t *testing.T) {
 	logins, s := AppLogins{URLs: func() []string { return nil }, Authority: cred.NewCurrentAuthority(first)}, run.Start{App: "web", Cluster: "default"}
 	hangs, repaired, renewed := make(chan struct{}), make(chan struct{}), make(chan error)
 	for range 2 {
-		if _, _, err := logins.create(t.Context(), s, func(*cred.Login) error { hangs <- struct{}{}; <-repaired; return syscall.EIO }); err != nil {
+		if _, _, err := logins.create(t.Context(), s, route{}, func(*cred.Login) error { hangs <- struct{}{}; <-repaired; return syscall.EIO }); err != nil {
 			t.Fatal(err)
 		}
 	}

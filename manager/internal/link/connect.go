@@ -153,6 +153,20 @@ func (c *Connections) URL() string {
 	return c.NATS().ConnectedUrl()
 }
 
+// ServerInUse returns the HOST:PORT of the voter that the node uses, or "" while there is none.
+func (c *Connections) ServerInUse() string {
+	if server := c.roster.Server(); server != nil {
+		return strings.TrimPrefix(server.ClientURL(), "tls://")
+	}
+	name := c.NATS().ConnectedServerName()
+	for _, seat := range c.roster.Seats(c.roster.Get()) {
+		if string(seat.Node) == name {
+			return seat.Client
+		}
+	}
+	return ""
+}
+
 // Close closes all connections.
 func (c *Connections) Close() {
 	if c.external.stop != nil {

@@ -123,6 +123,9 @@ func (s *site) processRunner(c osproc.Command) *osproc.Runner {
 func (s *site) withLogin(r *osproc.Runner) *osproc.Runner {
 	if s.Logins != nil && !s.def.NoLogin {
 		r.NATS = func(ctx context.Context, start run.Start, dir string) (osproc.NATS, error) {
+			if s.def.Compose != "" {
+				return s.Logins.ForContainers(ctx, start, dir, r.Command.User)
+			}
 			return s.Logins.ForCommand(ctx, start, dir, r.Command.User)
 		}
 	}

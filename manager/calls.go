@@ -302,6 +302,11 @@ func (n *Node) apply(ctx context.Context, listed []node.Name, specs []policy.Spe
 	if len(specs) == 0 {
 		return Applied{}, fmt.Errorf("%w: no app is distributed", ErrConfig)
 	}
+	return n.applySpecs(ctx, listed, specs)
+}
+
+// applySpecs also accepts an empty specification.
+func (n *Node) applySpecs(ctx context.Context, listed []node.Name, specs []policy.Spec) (Applied, error) {
 	if err := CheckSpecs(specs); err != nil {
 		return Applied{}, err
 	}

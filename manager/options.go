@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"log/slog"
 	"net"
 	"os"
@@ -32,6 +33,18 @@ import (
 // the last one wins. The error lists every mistake on its own line, with file, line and column.
 func LoadConfig(files ...string) (*Config, error) {
 	return config.LoadWithZones(ReadConfigFile, time.LoadLocation, files, nil)
+}
+
+// ParseConfig is like LoadConfig for a text that the program has, for example from go:embed. The text can't include files.
+func ParseConfig(text []byte) (*Config, error) {
+	const name = "(configuration)"
+	read := func(path string) ([]byte, error) {
+		if path != name {
+			return nil, fs.ErrNotExist
+		}
+		return text, nil
+	}
+	return config.LoadWithZones(read, time.LoadLocation, []string{name}, nil)
 }
 
 // ReadConfigFile reads a file for config.Load. It stops one byte after the largest size that
@@ -72,6 +85,14 @@ type Options struct {
 	// Apps has the apps that are written in Go. The function makes a new Application for each
 	// start. Every other app of the configuration needs a command.
 	Apps map[string]func() Application
+
+	// Grace is the least time that an app in Go has to return when the node has lost its lease. It is a part of the lease:
+	// the default lease grows by Grace, and the key lease must have room for it. 0: what the lease can spare, from 50 ms on.
+	Grace time.Duration
+
+	// FollowDeployments lets the nodes apply their configurations themselves, so that a rolling deployment is enough to add,
+	// change or remove an app. They undo what "regent config apply" changes. Set it on all nodes or on none.
+	FollowDeployments bool
 
 	// Functions are the functions that processes of all nodes may spawn and call on this node, by
 	// name. See package proc.
@@ -213,6 +234,12 @@ func (o *Options) Check() error {
 	if !slices.Contains([]WardenMode{WardenAuto, WardenOff, WardenRequire}, o.Warden) {
 		return fmt.Errorf("--warden: unknown mode %q: expected auto, off or require", o.Warden)
 	}
+	if o.Grace < 0 {
+		return fmt.Errorf("the grace is negative: %v", o.Grace)
+	}
+	if o.FollowDeployments && o.Config != nil && o.Config.Rules == policy.ErlangRules {
+		return errors.New("FollowDeployments needs rules: regent. Under Erlang's rules, a node with other lists exits")
+	}
 	for name := range o.Apps {
 		if _, err := policy.ParseApp(name); err != nil {
 			return err
@@ -248,6 +275,26 @@ func (o *Options) warnIfNeverRuns(log *slog.Logger) {
 	}
 }
 
+// warnOfLocalApps names the apps in Go that are in no list. Each node that starts such an app runs its own copy.
+func (o *Options) warnOfLocalApps(log *slog.Logger) {
+	var listed []string // without code here, so perhaps misspelled
+	for _, s := range o.Config.Specs {
+		if a, _ := o.Config.App(s.App); o.Apps[string(s.App)] == nil && (a == nil || !a.Defined()) {
+			listed = append(listed, string(s.App))
+		}
+	}
+	for _, s := range o.Start {
+		if _, distributed := o.Config.Spec(s.App); distributed || o.Apps[string(s.App)] == nil {
+			continue
+		}
+		hint := fmt.Sprintf("for one copy in the cluster, add to the configuration: apps: {%s: {nodes: all}}", s.App)
+		if similar := config.MostSimilar(string(s.App), listed); similar != "" {
+			hint = fmt.Sprintf("the configuration lists %s, which this program lacks. Is that a misspelling of %s?", similar, s.App)
+		}
+		log.Warn(fmt.Sprintf("the app %s is in no list of nodes, so EVERY node that starts it runs its own copy", s.App), "hint", hint)
+	}
+}
+
 // plan is what a node derives from its options and its configuration. It never changes.
 type plan struct {
 	external  bool             // the node uses an external NATS, and there are no voters
@@ -267,7 +314,9 @@ func newPlan(o *Options) (p plan, err error) {
 	if p.lease, err = c.Timing(p.external); err != nil {
 		return p, err
 	}
-	p.lease = p.lease.WithApps(c.Commands() + len(o.Apps))
+	if p.lease, err = o.withGrace(p.lease); err != nil {
+		return p, err
+	}
 	if !p.external {
 		err = p.guessVoters(o)
 	}
@@ -276,6 +325,27 @@ func newPlan(o *Options) (p plan, err error) {
 		p.spec.Servers = c.Servers
 	}
 	return p, err
+}
+
+// withGrace reserves the time in which the apps end.
+func (o *Options) withGrace(l policy.Lease) (policy.Lease, error) {
+	count := o.Config.Commands() + len(o.Apps)
+	if o.Grace == 0 {
+		return l.WithApps(count), nil
+	}
+	if o.Config.Lease == 0 {
+		l.TTL += o.Grace
+	}
+	l, err := l.WithGrace(o.Grace, count)
+	if err != nil {
+		return l, err
+	}
+	for name := range o.Apps {
+		if o.Config.KillGrace(App(name), l) < o.Grace {
+			return l, fmt.Errorf("%s can't have a grace, because its group has a cleanup or a mount. Remove Options.Grace, or the key with", name)
+		}
+	}
+	return l, nil
 }
 
 func (p *plan) guessVoters(o *Options) (err error) {
@@ -301,7 +371,9 @@ func (p *plan) guessVoters(o *Options) (err error) {
 }
 
 // electionLease returns the part of the lease in which apps survive an election.
-func (p *plan) electionLease() time.Duration { return p.lease.TTL - p.lease.Cleanup - p.lease.Reset }
+func (p *plan) electionLease() time.Duration {
+	return p.lease.TTL - p.lease.Cleanup - p.lease.Reset - p.lease.Return
+}
 
 // OnAllInterfaces returns addr on all interfaces. It uses IPv6 only if other nodes reach this host by
 // IPv6, because systems without IPv6 can't listen on "::".

@@ -9,6 +9,7 @@ const (
 	ShortOfMemory    Shortage = "memory"
 	ShortOfDisk      Shortage = "disk"
 	Suspended        Shortage = "signal"
+	BusyGoroutines   Shortage = "goroutines"
 )
 
 // Explain says why a node stood still. The text begins with the word for the cause.
@@ -18,6 +19,8 @@ func (s Shortage) Explain() string {
 		return "memory: the node stood still, because its machine is short of memory"
 	case ShortOfDisk:
 		return "disk: the node stood still, because it waited for a disk"
+	case BusyGoroutines:
+		return "processor: the node stood still, because its program has too many busy goroutines"
 	case Suspended:
 		return "processor: the node stood still, because a signal or a debugger has stopped it"
 	}

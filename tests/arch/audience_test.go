@@ -28,7 +28,7 @@ func TestPackagesSayWhetherTheyAreMeantForUsers(t *testing.T) {
 			forUsers = append(forUsers, pkg)
 		}
 	}
-	if want := []string{"bus/proc", "manager", "manager/managertest", "manager/singleton"}; !slices.Equal(forUsers, want) {
+	if want := []string{".", "bus/proc", "manager", "manager/managertest", "manager/singleton"}; !slices.Equal(forUsers, want) {
 		t.Errorf("the packages for users are %q, want %q", forUsers, want)
 	}
 }

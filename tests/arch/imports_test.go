@@ -74,6 +74,7 @@ var folders = []folder{
 	{"manager/proc", "forwards to bus/proc, for old programs", []string{"policy/...", "bus/proc"}},
 	{"manager", "runs a node: joins all of the above", []string{"policy/...", "internal/relay", "bus/...", "kv", "embedded", "manager/...", "internal/resolve"}},
 	{"manager/managertest", "runs a cluster inside the tests of users", []string{"policy/...", "bus/cred", "manager/...", "internal/resolve"}},
+	{".", "is the front door for Go programs: wraps manager", []string{"policy/...", "bus/cred", "manager"}},
 	{"cmd/regent/...", "faces people", []string{"policy/...", "bus/...", "kv", "embedded", "manager/...", "examples/classic", "internal/resolve", "internal/virtualtime"}},
 	{"packaging", "makes the packages", nil},
 }
@@ -98,7 +99,7 @@ var libraries = map[string][]string{
 	"golang.org/x/sync/errgroup":               {"kv", "manager/internal/floatingip"},
 	"github.com/klauspost/compress/s2":         {natsd + "/..."},
 	"github.com/minio/highwayhash":             {natsd + "/..."},
-	"github.com/nats-io/nats.go/...":           {"bus/...", "kv", "embedded", "manager/internal/...", "manager/remote", "manager/singleton/...", "cmd/regent/..."},
+	"github.com/nats-io/nats.go/...":           {".", "bus/...", "kv", "embedded", "manager/internal/...", "manager/remote", "manager/singleton/...", "cmd/regent/..."},
 	"github.com/nats-io/nats-server/v2/server": {"embedded", natsd},
 	"github.com/nats-io/jwt/v2":                {"bus/cred", "embedded"},
 	"github.com/nats-io/nkeys":                 {"bus/cred"},

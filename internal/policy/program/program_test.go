@@ -1,0 +1,72 @@
+package program
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/regent/regent/policy/config"
+)
+
+func TestEachFormOfPeersGivesAConfiguration(t *testing.T) {
+	for entries, want := range map[string]string{
+		"a":       "{regent@a a:4222 a:6222}",
+		"b a c":   "{regent@b b:4222 b:6222}",
+		"A:4222":  "{regent@a a:4222 a:6222}",
+		"d c b a": "{regent@d d:4222 d:6222}",
+
+		"127.0.0.1:5001 127.0.0.1:5002 127.0.0.1:5003": "{regent-5001@127.0.0.1 127.0.0.1:5001 127.0.0.1:7001}",
+		"b.example.org a.example.org 10.0.0.1":         "{regent@b.example.org b.example.org:4222 b.example.org:6222}",
+		"fd00::1 [fd00::2] [fd00::3]:5001":             "{regent@[fd00::1] [fd00::1]:4222 [fd00::1]:6222}",
+		"[::1]:5001 localhost:5002 [::1]:5003":         "{regent-5001@__1 [::1]:5001 [::1]:7001}",
+		"10.0.0.1 b c.example.org":                     "{regent@10_0_0_1 10.0.0.1:4222 10.0.0.1:6222}",
+	} {
+		all := strings.Fields(entries)
+		peers, err := ParsePeers(all[0], all)
+		if err != nil {
+			t.Fatal(err)
+		}
+		functions := []Function{{Name: "true"}, {Name: "report", IsJob: true, Cron: "@daily"}}
+		for count := range len(functions) + 1 {
+			text := Config(peers, Timing{Lease: time.Minute, Grace: 20 * time.Second}, functions[:count])
+			c, err := config.Load(func(string) ([]byte, error) { return text, nil }, "f")
+			if err != nil || len(c.Warnings) > 0 || c.CheckNode(peers.Self.Node, false) != nil {
+				t.Fatalf("%s: %v\n%+v", text, err, c)
+			}
+			addresses, err := c.PortMap(peers.Self.Node, nil)
+			if got := fmt.Sprint(c.OwnAddress(peers.Self.Node, addresses)); err != nil || got != want {
+				t.Errorf("%s: %s, want %s (%v)", entries, got, want, err)
+			}
+			if len(c.Specs) != count || len(c.Servers)%2 != 1 {
+				t.Errorf("%s: %d of %d functions have a list, and the voters are %v", entries, len(c.Specs), count, c.Servers)
+			}
+			for _, s := range c.Specs {
+				if a, _ := c.App(s.App); peers.EntryOf(s.Nodes()[0]) != all[0] || len(s.Nodes()) != len(all) || a.Stop.Timeout != 20*time.Second {
+					t.Errorf("%s: %s, with the stop timeout %v", entries, s.Term(), a.Stop.Timeout)
+				}
+			}
+		}
+	}
+}
+
+func TestBadPeersAreRefused(t *testing.T) {
+	for entries, want := range map[string]string{
+		"a,b":             "Add a third peer",
+		"a,b,A:4222":      "twice in Peers",
+		"a,a:6222,c":      "both need a:6222",
+		"a,b,":            "expected a host name",
+		"a, b,c":          "expected a host name",
+		"a,b,:5001":       "expected a host name",
+		"a,b,n@c":         "expected a host name",
+		"a,b,http://c:80": "expected a host name",
+		"a,b,c:0":         "a port from 1 to 63535",
+		"a,b,c:65000":     "a port from 1 to 63535",
+		"a,b,0.0.0.0":     "the other peers reach this one",
+		"a:5001,b,c":      "must be one of the Peers",
+	} {
+		if _, err := ParsePeers("a", strings.Split(entries, ",")); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v, want %q", entries, err, want)
+		}
+	}
+}

@@ -1,0 +1,76 @@
+package manager
+
+import (
+	"context"
+	"time"
+
+	"github.com/regent/regent/bus"
+	"github.com/regent/regent/internal/policy/deploy"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
+)
+
+// How does a node with Options.FollowDeployments change the cluster's specification? Package deploy decides.
+
+const (
+	deployPause    = 250 * time.Millisecond // between two looks at the status
+	deployPatience = 5 * time.Second        // for one command; the next look repeats it
+)
+
+// deployer uses only the calls of its node.
+type deployer struct {
+	node      *Node
+	withdrawn map[policy.App]bool // the apps that it has stopped here, and must start again
+	refusal   string              // the last one in the log
+}
+
+func (d *deployer) run(ctx context.Context, own func() *Config) {
+	for bus.Sleep(ctx, deployPause) {
+		st := d.node.View()
+		if st.Phase != machine.PhaseUp || st.Session == "" {
+			continue
+		}
+		f := deploy.Facts{Self: st.Node, Own: own().Specs, Cluster: st.Specs, Apps: st.Apps}
+		for _, s := range f.Own {
+			if f.IsMisfit(s.App) && f.IsStarted(s.App) {
+				d.withdraw(ctx, s.App)
+			} else if !f.IsMisfit(s.App) && d.withdrawn[s.App] {
+				d.resume(ctx, s.App)
+			}
+		}
+		if specs, ok := f.Next(); ok {
+			d.apply(ctx, specs)
+		}
+	}
+}
+
+// withdraw gives the app away before the stop, which would otherwise end it for all nodes.
+func (d *deployer) withdraw(ctx context.Context, app policy.App) {
+	d.withdrawn[app] = true
+	d.try(ctx, func(ctx context.Context) error { return d.node.Permit(ctx, app, false) })
+	d.try(ctx, func(ctx context.Context) error { return d.node.StopApp(ctx, app) })
+	d.try(ctx, func(ctx context.Context) error { return d.node.Permit(ctx, app, true) })
+}
+
+// resume does not end an operator's stop: the start is then refused, and "regent start" reaches this node too.
+func (d *deployer) resume(ctx context.Context, app policy.App) {
+	delete(d.withdrawn, app)
+	d.try(ctx, func(ctx context.Context) error { return d.node.EnsureStarted(ctx, app, "") })
+}
+
+func (d *deployer) apply(ctx context.Context, specs []policy.Spec) {
+	d.try(ctx, func(ctx context.Context) error {
+		_, err := d.node.applySpecs(ctx, nil, specs)
+		return err
+	})
+}
+
+func (d *deployer) try(ctx context.Context, command func(context.Context) error) {
+	limited, cancel := context.WithTimeout(ctx, deployPatience)
+	defer cancel()
+	err := command(limited)
+	if err != nil && ctx.Err() == nil && err.Error() != d.refusal {
+		d.refusal = err.Error()
+		d.node.log.Info("the cluster does not follow this version of the program yet", "cause", err)
+	}
+}

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -13,6 +15,7 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/policy/address"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/agent"
 	"github.com/regent/regent/manager/internal/roster"
@@ -151,10 +154,11 @@ func (w *Watch) checkLeader(ctx context.Context) bool {
 const probeAgain = 10 * time.Second
 
 // ProbeVoters finds out why the node gets no session. It returns an error if the other voters refuse
-// this node's cookie, or if another node listens at a voter's address. Otherwise it returns nil when
+// this node's cookie, or if the configuration gives a voter the port of another node. Otherwise it returns nil when
 // the node has a session.
 func (w *Watch) ProbeVoters(ctx context.Context) error {
 	var refusedSince time.Time
+	var warned sync.Map // the keys are names of voters
 	for pause := time.Second; agent.Sleep(ctx, pause) && w.Agent.Status().Session == ""; {
 		var accepted, refused, failed atomic.Bool
 		var wrongName atomic.Pointer[error]
@@ -169,6 +173,12 @@ func (w *Watch) ProbeVoters(ctx context.Context) error {
 			case errors.Is(err, embedded.ErrOtherCookie):
 				refused.Store(true)
 				w.Agent.Post(machine.RefusedBy{Node: node.Name(v.Name)})
+			case err == nil && w.mixup(v, name).MayPass():
+				failed.Store(true)
+				if _, before := warned.Swap(v.Name, nil); !before {
+					w.Log.Warn("another node has the address of a voter: this node keeps trying", "voter", v.Name, "address", v.ClusterAddr, "found", name,
+						"hint", "that is normal for a moment after a container was replaced. If it lasts, correct DNS, or the keys hosts and addresses")
+				}
 			case err == nil:
 				wrongName.Store(new(fmt.Errorf("the node at %s is %s, but %w to %s", v.ClusterAddr, name, ErrWrongPort, v.Name)))
 				cancel()
@@ -192,4 +202,16 @@ func (w *Watch) ProbeVoters(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+func (w *Watch) mixup(dialed embedded.Peer, reached string) address.Mixup {
+	now := w.Roster.Get()
+	m := address.Mixup{Founded: now.Fixed()}
+	m.Dialed, _, _ = net.SplitHostPort(dialed.ClusterAddr) // the roster has only valid addresses
+	for _, v := range w.Roster.Peers(now) {
+		if v.Name == reached {
+			m.Reached, _, _ = net.SplitHostPort(v.ClusterAddr)
+		}
+	}
+	return m
 }

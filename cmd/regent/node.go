@@ -188,7 +188,6 @@ func (f *nodeFlags) run(cmd *cobra.Command) error {
 		return &ExitError{Code: exitUsage, What: "node " + f.Name, Err: err}
 	}
 	manager.Protect()
-	samehost.ReapOrphans()
 	var background sync.WaitGroup
 	defer background.Wait()
 	ctx, stop := context.WithCancel(ctx)

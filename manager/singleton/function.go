@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/regent/regent/manager/internal/firstprocess"
 	"github.com/regent/regent/manager/internal/leaseclock"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/samehost"
@@ -27,30 +28,22 @@ type function struct {
 	lost   bool                    // the function was told of the loss, so its deadline can't move later
 	at     time.Duration           // the deadline
 
-	// The kernel ignores kill for the first process of a container. Then wake ends a SIGSTOP, and the process exits.
-	kill, wake         *leaseclock.Signal
+	kill               *leaseclock.Signal
 	stopWarn, stopExit func()
 }
 
 func newFunction(ctx context.Context, fn func(context.Context, uint64) error, c candidate.Config, log *slog.Logger) (*function, error) {
-	kill, noKill := leaseclock.NewKill()
-	wake, noWake := leaseclock.NewWake(func() {
-		if os.Getpid() == 1 {
-			os.Exit(1)
-		}
-	})
-	f := &function{ctx: ctx, fn: fn, config: c, log: log, kill: kill, wake: wake}
-	if err := errors.Join(noKill, noWake); err != nil && !errors.Is(err, errors.ErrUnsupported) {
-		f.close()
+	if err := firstprocess.Check(); err != nil {
 		return nil, err
 	}
-	return f, nil
+	kill, err := leaseclock.NewKill()
+	if err != nil && !errors.Is(err, errors.ErrUnsupported) {
+		return nil, err
+	}
+	return &function{ctx: ctx, fn: fn, config: c, log: log, kill: kill}, nil
 }
 
-func (f *function) close() {
-	f.kill.Close()
-	f.wake.Close()
-}
+func (f *function) close() { f.kill.Close() }
 
 // Prepare implements campaign.Work. A function needs no preparation.
 func (*function) Prepare(bool) {}
@@ -101,7 +94,7 @@ func (f *function) arm(deadline time.Duration) {
 		f.stopExit = leaseclock.At(deadline+2*run.KillGrace, func() { os.Exit(1) }) // writing a message could block
 		killAt = deadline + run.KillGrace
 	}
-	if errors.Join(f.kill.Arm(killAt), f.wake.Arm(killAt)) != nil {
+	if f.kill.Arm(killAt) != nil {
 		panic("singleton: can't set the timer that kills this process") // the arguments are valid, so the kernel has no reason
 	}
 }

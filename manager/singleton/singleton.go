@@ -13,6 +13,9 @@
 // On Linux the kernel does the kill, so it also works if the process is frozen. On other systems the process
 // exits by itself, which a frozen process can't do. docs/run.md has the details.
 //
+// The kernel does not kill process 1 of a container. So there, a program with this package starts itself again as a
+// child, before main.
+//
 // This package is meant for users.
 package singleton
 

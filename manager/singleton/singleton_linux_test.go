@@ -21,6 +21,7 @@ import (
 	"github.com/regent/regent/internal/testkit/natstest"
 	"github.com/regent/regent/internal/testkit/port"
 	"github.com/regent/regent/internal/testkit/promise"
+	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/manager/singleton"
 )
 
@@ -65,6 +66,8 @@ type child struct {
 	*exec.Cmd
 	t   *testing.T
 	out *bufio.Reader
+
+	program int // the process that runs main
 }
 
 // startChild returns when the child's function runs.
@@ -79,8 +82,11 @@ func startChild(t *testing.T, s *server.Server, mode string, cloneFlags uintptr)
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = cmd.Wait() })
-	c := &child{cmd, t, bufio.NewReader(out)}
+	c := &child{cmd, t, bufio.NewReader(out), cmd.Process.Pid}
 	c.prints("epoch 1")
+	if cloneFlags != 0 {
+		c.program = samehost.Children(cmd.Process.Pid)[0]
+	}
 	return c
 }
 
@@ -106,8 +112,8 @@ func TestProcessIsGoneBeforeAStandbyStarts(t *testing.T) {
 	}{
 		"hanging":       {0, false, "signal: killed"},
 		"frozen":        {0, true, "signal: killed"},
-		"hanging PID 1": {syscall.CLONE_NEWPID, false, "exit status 1"},
-		"frozen PID 1":  {syscall.CLONE_NEWPID, true, "exit status 1"},
+		"hanging PID 1": {syscall.CLONE_NEWPID, false, "exit status 137"},
+		"frozen PID 1":  {syscall.CLONE_NEWPID, true, "exit status 137"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -115,7 +121,7 @@ func TestProcessIsGoneBeforeAStandbyStarts(t *testing.T) {
 			s := natstest.Start(t, o)
 			owner := startChild(t, s, "hangs", c.cloneFlags)
 			if c.frozen {
-				_ = owner.Process.Signal(syscall.SIGSTOP)
+				_ = syscall.Kill(owner.program, syscall.SIGSTOP)
 			} else {
 				s.Shutdown()
 				o.Port = port.Free(t, 1)[0]

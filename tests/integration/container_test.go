@@ -5,6 +5,7 @@ package integration
 import (
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -82,5 +83,32 @@ func TestVolumeWithFSGroup(t *testing.T) {
 				m.shell(`! find vol -user 12345 -perm /g+w ! -path '*/groups/*' | grep .`)
 			}
 		})
+	}
+}
+
+// The program is process 1, and is paused as by "docker pause".
+func TestPausedFirstProcessIsKilledInTime(t *testing.T) {
+	t.Parallel()
+	unshare := []string{"--pid", "--fork", "--kill-child", "--mount-proc"}
+	if err := exec.Command("unshare", append(unshare, "true")...).Run(); err != nil {
+		t.Skipf("SKIPPED: a PID namespace needs root: %v", err)
+	}
+	m := newHost(t)
+	args := m.oneApp(rig.ShortLease, "exec sleep 1000", "")
+	container := rig.Start(t, m.Command("unshare", append(append(unshare, m.Program), append(args, "--warden", "off")...)...))
+	m.awaitStart(1)
+	first := samehost.Children(container.PID)[0]
+	stopTree(first)
+	wait.For(t, "the kernel has killed the node", func() bool {
+		return slices.ContainsFunc(samehost.Children(first), func(pid int) bool { return !alive(pid) })
+	})
+	rig.Check(t, syscall.Kill(first, syscall.SIGCONT))
+	container.Exits(128 + int(syscall.SIGKILL))
+}
+
+func stopTree(pid int) {
+	_ = syscall.Kill(pid, syscall.SIGSTOP) // the process may have ended
+	for _, child := range samehost.Children(pid) {
+		stopTree(child)
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/regent/regent/internal/disk"
 	"github.com/regent/regent/manager/internal/datadir"
+	"github.com/regent/regent/manager/internal/firstprocess"
 	"github.com/regent/regent/manager/internal/mount"
 	"github.com/regent/regent/manager/run/osproc"
 	"github.com/regent/regent/manager/run/samehost"
@@ -55,6 +56,9 @@ type Guard struct {
 
 // Start creates the groups file and the kernel timer, and starts the warden.
 func Start(s Settings) (*Guard, error) {
+	if err := firstprocess.Check(); err != nil && !s.Shared {
+		return nil, err
+	}
 	groups, err := samehost.CreateGroups(filepath.Join(s.Dir, datadir.GroupsDir), s.ID)
 	if err != nil {
 		return nil, err

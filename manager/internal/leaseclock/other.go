@@ -17,7 +17,7 @@ type Signal struct{}
 
 func NewKill() (*Signal, error) { return nil, errors.ErrUnsupported }
 
-func NewWake(func()) (*Signal, error) { return nil, errors.ErrUnsupported }
+func NewWake() (*Signal, error) { return nil, errors.ErrUnsupported }
 
 func (*Signal) Arm(time.Duration) error { return nil }
 

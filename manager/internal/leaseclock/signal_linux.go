@@ -14,12 +14,10 @@ import (
 // A time service may slow the kernel's timer down at any moment. So the timer is set early, and postponed while the process
 // runs. A process that stands still gets the signal after about three quarters of the time that it had left.
 type Signal struct {
-	id    int32
-	fired func() // may be nil
+	id int32
 
 	mu       sync.Mutex
 	armed    time.Duration // 0: disarmed
-	firesAt  time.Duration // a time of Slewed; 0: never
 	postpone *time.Timer   // nil before the first deadline
 }
 
@@ -32,13 +30,13 @@ type sigevent struct {
 }
 
 // NewKill makes a timer for SIGKILL.
-func NewKill() (*Signal, error) { return newSignal(unix.SIGKILL, nil) }
+func NewKill() (*Signal, error) { return newSignal(unix.SIGKILL) }
 
-// NewWake makes a timer for SIGCONT, which wakes a stopped process. That process calls fired before it can move the deadline.
-func NewWake(fired func()) (*Signal, error) { return newSignal(unix.SIGCONT, fired) }
+// NewWake makes a timer for SIGCONT, which wakes a stopped process.
+func NewWake() (*Signal, error) { return newSignal(unix.SIGCONT) }
 
-func newSignal(signal unix.Signal, fired func()) (*Signal, error) {
-	t := &Signal{fired: fired}
+func newSignal(signal unix.Signal) (*Signal, error) {
+	t := &Signal{}
 	ev := sigevent{signo: int32(signal)}
 	_, _, errno := unix.Syscall(unix.SYS_TIMER_CREATE, unix.CLOCK_BOOTTIME, uintptr(unsafe.Pointer(&ev)), uintptr(unsafe.Pointer(&t.id)))
 	if errno != 0 {
@@ -62,9 +60,6 @@ func (t *Signal) Arm(at time.Duration) error {
 }
 
 func (t *Signal) set() error {
-	if t.fired != nil && t.firesAt != 0 && Slewed() >= t.firesAt {
-		t.fired()
-	}
 	if t.postpone != nil {
 		t.postpone.Stop()
 	}
@@ -72,7 +67,6 @@ func (t *Signal) set() error {
 		t.postpone = time.AfterFunc(max(left/4, time.Millisecond), t.setAgain) // usually a renewal comes first
 	}
 	spec := KernelTimer(t.armed)
-	t.firesAt = time.Duration(spec.Value.Nano())
 	_, _, errno := unix.Syscall6(unix.SYS_TIMER_SETTIME, uintptr(t.id), unix.TIMER_ABSTIME, uintptr(unsafe.Pointer(spec)), 0, 0, 0)
 	if errno != 0 {
 		return fmt.Errorf("set timer: %w", errno)

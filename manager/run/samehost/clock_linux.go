@@ -44,7 +44,7 @@ type KillTimer struct{ signal *leaseclock.Signal }
 func NewKillTimer() (*KillTimer, error) { return newTimer(leaseclock.NewKill()) }
 
 // NewWakeTimer makes a timer that sends SIGCONT instead. That signal wakes a stopped process.
-func NewWakeTimer() (*KillTimer, error) { return newTimer(leaseclock.NewWake(nil)) }
+func NewWakeTimer() (*KillTimer, error) { return newTimer(leaseclock.NewWake()) }
 
 func newTimer(s *leaseclock.Signal, err error) (*KillTimer, error) {
 	if err != nil {

@@ -1,7 +1,7 @@
-# The commands for work on regent. .ci/run uses them, too.
+# The commands for work on regent. .ci/run uses them, too. "make help" lists each target that has a remark after two #.
 
 .DEFAULT_GOAL := build
-.PHONY: build package packer installation copies compose-5 compose-containerd demo demo-fast test test-packages test-stories system privileged as-user external oldest-server newest-servers screens pictures freeze scripted-night api upgrade upgrade-last long race lint model sim sim-large teeth conformance fuzz bench bench-run bench-units bench-copies bench-quick chaos chaos-short chaos-address chaos-leases chaos-pauses chaos-jobs chaos-run examples soak soak-calm vm night clean
+.PHONY: help vuln build package packer installation copies compose-5 compose-containerd demo demo-fast test test-packages test-stories system privileged as-user external oldest-server newest-servers screens pictures freeze scripted-night api upgrade upgrade-last long race lint model sim sim-large teeth conformance fuzz bench bench-run bench-units bench-copies bench-quick chaos chaos-short chaos-address chaos-leases chaos-pauses chaos-jobs chaos-run examples soak soak-calm vm night clean
 
 # The version is in cmd/regent/version.go. Go adds the commit. If git refuses to read this
 # directory, that step would fail the build. BUILDVCS then turns it off.
@@ -12,7 +12,16 @@ BUILDVCS := $(if $(shell git rev-parse HEAD 2>/dev/null),auto,false)
 # clone.
 export GOFLAGS := -trimpath $(shell go env GOFLAGS)
 
-build: ## the program, bin/regent
+DAILY = build test lint system demo
+# $(call REMARKS,PATTERN) prints the targets whose names match, with their remarks.
+REMARKS = sed -n "s/^\($(1)\):[^\#]*\#\# /\1|/p" Makefile | awk -F'|' '{ printf "  %-19s %s\n", $$1, $$2 }'
+help: ## this list
+	@echo 'Each day:'
+	@for target in $(DAILY); do $(call REMARKS,$$target); done
+	@printf '\nThe others. The Makefile names the programs that each one needs:\n'
+	@$(call REMARKS,[a-z0-9%-]*) | grep -v $(DAILY:%=-e '^  % ') | sed 's/-%    /-SUITE/'
+
+build: ## the program, bin/regent; "make" alone does this
 	go build -buildvcs=$(BUILDVCS) -ldflags "-s -w -X main.release=$(VERSION)" -o bin/regent ./cmd/regent
 
 # The packaged program is linked statically. With CGO=1 the build reuses what "make build" has compiled,
@@ -33,7 +42,7 @@ packer:
 demo: build ## three nodes: start, kill -9, failover, return, takeover, stop
 	bin/regent demo
 
-demo-fast: build ## the same with shortened timeouts
+demo-fast: build ## the demo with a shorter failover timeout
 	bin/regent demo --fast
 
 # Tests of whole systems run in real time, and a busy machine can fail them. They have their own target, and go through a script
@@ -65,7 +74,7 @@ test-packages:
 test-stories:
 	@$(GOTEST) -parallel 2 -run '^($(STORIES))$$' ./tests/integration
 
-system: ## the other tests of whole systems, with the slow ones
+system: ## the tests of whole systems that "make test" leaves out; downloads gotestsum and the nats CLI
 	@$(call GATE,$(SYSTEM) $(MIXED)) -p 2 -parallel 5 -skip '^($(STORIES))$$'
 
 # The tests of cgroups, addresses, mounts and other users skip themselves unless they run as root.
@@ -75,7 +84,7 @@ privileged: ## the part of "make test" that is different for root
 external: ## a part of "make system": external NATS, other voters, new cookies
 	$(call GATE,./tests/external) -parallel 6
 
-as-user: ## the tests without the slow ones, as a user who is not root
+as-user: ## "make test" and "make system" without the slow tests, as a user who is not root
 	go -C tests/internal/tools mod download
 	.ci/as-user make test system TESTFLAGS=-short AGAIN=$(AGAIN)
 
@@ -152,6 +161,10 @@ lint: ## formatting, vet on three systems, staticcheck, modern Go
 	staticcheck="$$(go -C tests/internal/tools tool -n staticcheck)" && "$$staticcheck" ./... && cd tests/api && go vet . && "$$staticcheck" .
 	@out="$$(go fix -diff ./... 2>&1)"; if [ -n "$$out" ]; then echo "$$out"; exit 1; fi
 
+# Needs Go's database of vulnerabilities, from the Internet. For a copy of it: make vuln VULNFLAGS='-db file:///PATH'
+vuln: ## govulncheck: fails if regent calls code with a known vulnerability
+	govulncheck="$$(go -C tests/internal/tools tool -n govulncheck)" && "$$govulncheck" $(VULNFLAGS) ./...
+
 model: ## checks every state of the protocol's models; takes minutes
 	go test ./tests/model -v -count=1 -timeout 30m -model
 
@@ -215,12 +228,12 @@ bench-copies: package ## only the table about copy_every; needs root, and takes 
 bench-run: ## only the tables about regent run; takes three minutes
 	$(MAKE) bench BENCHFLAGS='-run ^TestRun'
 
-bench-quick: ## fails if regent has become much slower than these tables say
+bench-quick: ## fails if regent has become much slower than the tables of bench say
 	go test ./tests/bench -v -count=1 -timeout 20m -runs=5 -quick -run TestRatios
 
 # Needs root, ip and nft. CHAOSFLAGS: -write updates the tables in docs/measurements.md and docs/dev/faults.md,
 # -row=A,B* runs only some rows, -story prints what happened, -commit=REV or -regent=/PATH tests another program.
-chaos: ## breaks real clusters in many ways and checks what happens
+chaos: ## breaks real clusters in many ways and checks what happens; needs root
 	go test ./tests/chaos/... -count=1
 	go test ./tests/chaos -run 'TestChaos$$' -v -count=1 -timeout 90m -chaos=all $(CHAOSFLAGS)
 	$(if $(findstring -row,$(CHAOSFLAGS)),,$(MAKE) chaos-leases chaos-pauses)
@@ -232,7 +245,7 @@ chaos-leases: ## the part of chaos that measures leases: lost machines, pauses, 
 chaos-pauses: package ## the part of chaos that pauses and cuts the network under redis, a NATS queue group and a PostgreSQL lock
 	go test ./tests/install -run 'TestRedisOutlivesPauses|TestOwnerLosesOnlyTheOtherNodes|TestClientsAreBackBeforeTheQuorum' -v -count=1 -timeout 30m -install -pauses
 
-chaos-short: ## the part of chaos that CI runs
+chaos-short: ## the part of chaos that CI runs; needs root
 	$(call GATE,./tests/chaos) -run 'TestChaos$$|TestObserver' -args -chaos=short $(CHAOSFLAGS)
 
 # Also needs Debian's keepalived. CHAOSFLAGS=-times=7 repeats each fault more often than three times.
@@ -240,12 +253,12 @@ chaos-address: ## the same faults for floating_ip and for keepalived; prints a t
 	go test ./tests/chaos -run TestAddressBesideKeepalived -v -count=1 -timeout 60m -keepalived $(CHAOSFLAGS)
 
 # Needs root, and Debian's iproute2, nftables, redis-server and busybox.
-examples: ## redis and a floating address on three hosts, with faults
+examples: ## redis and a floating address on three hosts, with faults; needs root
 	go test ./tests/chaos -run '^TestExample' -count=1 -parallel 3 -timeout 10m -examples $(TESTFLAGS)
 
 # Needs root, a clone with the whole history, and Debian's systemd, sudo, rpm, iproute2, nftables, busybox, python3,
 # nginx, postgresql, rsync, xfsprogs, needrestart, dbus and docker.io, and compose 2: see docs/dev/testing.md. SLOW=1 adds rare faults, and needs podman and runc.
-installation: package ## the packages on machines with systemd: the guide, units, and the examples for "regent run"
+installation: package ## the packages on machines with systemd: the guide, units, and the examples for "regent run"; needs root
 	$(call GATE,./tests/install) -parallel 4 $(SHORT) -args -install
 
 # Needs what "make installation" needs. The test of slow disks needs cgroup v1.
@@ -274,10 +287,11 @@ compose-5: package $(COMPOSE_5) ## the tests of the key compose, with version 5 
 compose-containerd: package $(COMPOSE_5) bin/debian-$(NEWER_DEBIAN) ## the same with a newer Docker and its containerd image store
 	$(COMPOSE_TESTS) -root '$(CURDIR)/bin/debian-$(NEWER_DEBIAN)' -containerd
 
-# Needs Debian on amd64, with qemu-system-x86, busybox-static, iproute2 and e2fsprogs. The first run downloads a kernel.
+# Needs Debian on amd64, with qemu-system-x86, busybox-static, iproute2, e2fsprogs and libedit2. The first run downloads a kernel and chrony.
 vm: ## tests that need a kernel of their own, in a virtual machine
 	go test ./tests/vm -v -count=1 -timeout 40m -vm $(TESTFLAGS)
 
+# These four need what "make chaos" needs.
 # make soak DURATION=30m SEED=17
 SEED ?= 0
 soak: ## random faults; a failure prints the seed
@@ -301,7 +315,7 @@ NIGHT_WAITING   = chaos soak chaos-jobs chaos-run soak-calm chaos-address confor
 NIGHT_COMPUTING = teeth sim model lint api fuzz
 NIGHT_ALONE     = long bench-quick sim-large
 IN_TURN = env MAKEFLAGS= $(MAKE) -s $(1:%=night-%)
-night: build ## runs everything above, except bench
+night: build ## all suites except bench and vuln; needs root, takes hours, and logs to bin/night
 	@rm -rf bin/night && mkdir bin/night
 	@$(call IN_TURN,$(NIGHT_ALONE))
 	@$(MAKE) -s -j2 night-waiting night-computing
@@ -310,10 +324,10 @@ night: build ## runs everything above, except bench
 
 night-waiting:   ; @$(call IN_TURN,$(NIGHT_WAITING))
 night-computing: ; @nice -n 19 $(call IN_TURN,$(NIGHT_COMPUTING))
-night-%:
+night-%: ## one suite with the settings of the night, such as "make night-soak"
 	@mkdir -p bin/night && rm -f bin/night/$*.ok
 	@begin=$$(date +%s); result=FAILED; $(MAKE) $* SLOW=1 AGAIN=0 RAPID_SEED=0 >bin/night/$*.log 2>&1 && touch bin/night/$*.ok && result=passed; \
 	echo "make $* $$result after $$(($$(date +%s) - begin)) s"
 
-clean:
+clean: ## removes bin
 	rm -rf bin

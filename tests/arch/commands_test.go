@@ -37,6 +37,7 @@ var ranBy = map[string]string{
 	"examples/nodejs/README.md":   "TestNodeJS in tests/external",
 	"docs/dev/scenarios.md":       "its go test lines are those of make test and make conformance, with other flags",
 	"docs/dev/testing.md":         "its make verbs by .ci/run or make night; its go test lines are .ci/run's with other flags",
+	"Makefile":                    "the targets of make help by .ci/run, the workflow or make night",
 	"examples/run/README.md":      "TestInstall in tests/install",
 	"examples/redis/README.md":    "TestExampleRedis in tests/chaos",
 	"examples/address/README.md":  "TestExampleAddress in tests/chaos",
@@ -62,6 +63,9 @@ var notRun = map[string]string{
 	"make soak":         "of any length, by hand",
 	"make night":        "hours; it calls the other verbs",
 	"make night-SUITE":  "a part of make night",
+	"make help":         "TestHelpListsTheDailyTargetsFirst runs it",
+	"make demo-fast":    "make demo with one flag",
+	"make clean":        "only removes bin",
 	"export":            "the test gives the variable to what it runs",
 }
 
@@ -74,17 +78,13 @@ var (
 // TestDocumentedCommandsAreRunByTests: each command on a page must be run by a test, or have a
 // reason in notRun. Otherwise nobody would notice that a command no longer works.
 func TestDocumentedCommandsAreRunByTests(t *testing.T) {
-	var ci strings.Builder
-	ci.WriteString(read(t, ".ci/run"))
-	for _, list := range regexp.MustCompile(`(?m)^NIGHT_\w+ *= (.*)`).FindAllStringSubmatch(read(t, "Makefile"), -1) {
-		ci.WriteString("\nmake " + strings.Join(strings.Fields(list[1]), "\nmake "))
-	}
+	ci := runByCI(t)
 	seen := 0
 	if err := walk(".md", func(name string, src []byte) error {
 		for _, m := range block.FindAllStringSubmatch(string(src), -1) {
 			for _, l := range typedLine.FindAllStringSubmatch(m[3], -1) {
 				seen++
-				if why := unrun(name, l[1], ci.String()); why != "" {
+				if why := unrun(name, l[1], ci); why != "" {
 					t.Errorf("%s: %s: %s", name, l[1], why)
 				}
 			}
@@ -96,6 +96,17 @@ func TestDocumentedCommandsAreRunByTests(t *testing.T) {
 	if seen < 50 {
 		t.Errorf("found only %d lines: the test looks for the wrong thing", seen)
 	}
+}
+
+// runByCI returns the commands of .ci/run, the workflow and the night.
+func runByCI(t *testing.T) string {
+	var ci strings.Builder
+	ci.WriteString(read(t, ".ci/run"))
+	ci.WriteString(read(t, ".github/workflows/ci.yml"))
+	for _, list := range regexp.MustCompile(`(?m)^NIGHT_\w+ *= (.*)`).FindAllStringSubmatch(read(t, "Makefile"), -1) {
+		ci.WriteString("\nmake " + strings.Join(strings.Fields(list[1]), "\nmake "))
+	}
+	return ci.String()
 }
 
 // unrun returns a complaint if no test or CI job runs the command line, and "" otherwise.

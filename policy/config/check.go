@@ -66,10 +66,10 @@ func (d *decoder) finishApps(c *Config) {
 	for _, s := range c.Specs {
 		apps[s.App] = newApp(s.App, c.Rules)
 	}
-	for _, v := range d.apps {
-		appEntries(&apps).read(d, v, "apps")
+	if !d.readApps(apps) {
+		return // further errors would only be about the missing defaults
 	}
-	c.Apps = convert(sortedKeys(apps), func(name policy.App) App { return apps[name] })
+	c.Apps = convert(sortedKeys(apps), func(name policy.App) App { return d.expandRestartWhen(apps[name]) })
 	d.placeApps(c)
 	slices.SortFunc(c.Specs, func(a, b policy.Spec) int { return cmp.Compare(a.App, b.App) })
 	includedBy := d.checkIncluded(c)
@@ -195,7 +195,7 @@ func (d *decoder) warnAboutEndingNodes(c *Config) {
 		} else if a.OnCrashLoop != policy.CrashEndNode {
 			continue
 		}
-		w := d.warnf(d.entryAt[entryID{"apps", string(a.Name)}],
+		w := d.warnf(d.keyAt(a.Name, "on_crash_loop", "type"),
 			"%s has %s, so its crashes end the node and all its apps. The cluster can lose its quorum", a.Name, setting)
 		w.Hint = "to move only this app, set on_crash_loop: next_node"
 	}

@@ -47,7 +47,7 @@ func (d *decoder) checkCopyKeys(c *Config, a App) {
 	case a.Local && len(c.Specs) > 0:
 		d.errorf(at, "%s has copy_every, but no standby to copy to", a.Name).Hint = "add nodes: all, or remove copy_every"
 	case a.MaxLag/2 < a.CopyEvery:
-		e := d.errorf(at, "%s has max_lag: %v, so a copy could be old before the next one is there", a.Name, a.MaxLag)
+		e := d.errorf(d.keyAt(a.Name, "max_lag", "copy_every"), "%s has max_lag: %v, so a copy could be old before the next one is there", a.Name, a.MaxLag)
 		e.Hint = "remove max_lag, or make it at least twice as long as copy_every"
 	case a.Local: // files without any list of nodes take the lists of the cluster
 		d.warnf(at, "copy_every has no effect, because %s has no key nodes", a.Name).Hint = "add nodes: all"

@@ -23,6 +23,7 @@ type decoder struct {
 
 	// decoder.finish uses these fields after the last file.
 	apps       []tree.Value // the value of "apps" in each file, not decoded yet
+	defaults   []tree.Value // the same for "defaults"
 	strays     []stray
 	hostsAt    map[node.Name]Position // host names in the lists of apps
 	entryAt    map[entryID]Position
@@ -30,6 +31,16 @@ type decoder struct {
 
 	// If no file sets "rules", the first non-empty one of these fields is used.
 	distributedRules, appRules, lastRules policy.Rules
+}
+
+func newDecoder(zones calendar.Zones) decoder {
+	return decoder{
+		zones:      zones,
+		config:     newConfig(),
+		entryAt:    map[entryID]Position{},
+		includedAt: map[policy.App][]Position{},
+		lastRules:  policy.RegentRules,
+	}
 }
 
 // entryID identifies an entry of a mapping, for example {"addresses", "node1@a"}.

@@ -5,7 +5,7 @@ package config
 //  1. Add a field to Config or App. Set its default in newConfig or newApp, unless it is zero.
 //  2. Add a row to Config.keys or App.keys. The row reads the key in both syntaxes, prints it for
 //     "regent config show", and documents it. Copy a row with the same type of value.
-//  3. Use the field.
+//  3. Use the field. For a key of an app, say in fit.go which apps get it from "defaults".
 //  4. Generate docs/configuration.md and the golden files: go test ./policy/config -rewrite
 //
 // If all nodes must agree on a key of an app, it is a part of the specification: see specKeys.
@@ -92,6 +92,7 @@ func (c *Config) keys() []key {
 		{"remote_apply", boolean(&c.RemoteApply).at(&c.at.remoteApply),
 			"Whoever has the cookie may [replace this file](maintenance.md#add-change-or-remove-an-app) with `regent apply FILE`, and so run programs on this machine."},
 		{"cookies", cookies(&c.Cookies), ""},
+		{"defaults", defaults(), "Each app gets those of these keys [that fit it](#what-all-apps-share), unless it has its own."},
 		{"apps", apps(&c.Apps), ""},
 		{"application_env", environments(c.Env),
 			"Settings that apps written in Go can read."},
@@ -208,6 +209,7 @@ type App struct {
 	freezeGiven bool
 
 	entry ownEntry
+	when  restartWhen // until expandRestartWhen
 }
 
 // DefaultStopTimeout is how long an app may take to stop.
@@ -258,8 +260,8 @@ func (a *App) keys() []key {
 		}), ""},
 		{"nats", negatedBoolean(&a.NoLogin), "Whether the app gets a [NATS login](apps.md#where-does-my-app-keep-its-state). By default it does."},
 		{"args", bind(&a.Args, "anything", plain, (*decoder).arguments), "The app gets this value as JSON, in `REGENT_ARGS`. Arguments of the program belong in `command`."},
-		{"type", oneOf(&a.Type, policy.Permanent, policy.Transient, policy.Temporary),
-			"The node exits when a `permanent` app ends or a `transient` app crashes, unless you set `on_crash_loop`. Together, the two keys can give you [`Restart=always`](apps.md#how-do-i-get-restartalways). `regent start --type TYPE` overrides the type."},
+		{"type", oneOf(&a.Type, policy.Permanent, policy.Transient, policy.Temporary).before(notePlace(a, "type")),
+			"The node exits when a `permanent` app ends or a `transient` app crashes, unless you set `on_crash_loop`. `regent start --type TYPE` overrides the type."},
 		{"ready", appCheck(&a.Checks.Ready, "READY=1"), "The start is complete when this [check](apps.md#how-do-i-know-that-an-app-works) passes."},
 		{"start_timeout", duration(&a.Checks.StartTimeout, time.Millisecond), "A start fails if it takes longer. With `ready`, the default is `30s`. Otherwise a distributed app has five minutes. Without this key, a `unit` also gets at least its own `TimeoutStartSec`."},
 		{"health", appCheck(&a.Checks.Health, "WATCHDOG=1", retries(&a.Checks.Health, "the node restarts or moves the app")), "The node repeats this check while the app runs, and restarts or moves an app that fails it."},
@@ -271,6 +273,7 @@ func (a *App) keys() []key {
 		{"freeze", freeze(a), "The app [survives a pause of the network](#which-pause-does-an-app-survive) of up to this time, frozen. Without the key that is `60s`, but the node kills a frozen app that could harm its successor. With `0s` the node kills the app when its lease runs out."},
 		{"cleanup", cleanup(&a.Cleanup), ""},
 		{"restart", restartLimit(a, []key{
+			{"when", restartWhenField(a), "[After which ends](apps.md#how-do-i-get-restartalways) the app starts again. It stands for values of `type` and `on_crash_loop`. Short form: `restart: always`."},
 			{"max", integer(&a.Restart.Max, 0, 1_000_000), "How often a node restarts a crashed app within `restart.within`. Then `on_crash_loop` decides. Failed restarts count too."},
 			{"within", duration(&a.Restart.Within, time.Millisecond), "The period in which the node counts restarts. It is measured in the app's working time, so pauses, slow starts and hangs don't use it up."},
 			{"backoff", duration(&a.Restart.Backoff, 0), "The pause before the first restart. It doubles with each restart."},

@@ -35,13 +35,7 @@ func LoadWithParams(read Reader, files []string, params []Param) (*Config, error
 
 // LoadWithZones is LoadWithParams, and also refuses a time zone that does not exist. Pass time.LoadLocation.
 func LoadWithZones(read Reader, zones func(string) (*time.Location, error), files []string, params []Param) (*Config, error) {
-	l := loader{read: read, decoder: decoder{
-		zones:      zones,
-		config:     newConfig(),
-		entryAt:    map[entryID]Position{},
-		includedAt: map[policy.App][]Position{},
-		lastRules:  policy.RegentRules,
-	}}
+	l := loader{read: read, decoder: newDecoder(zones)}
 	l.config.at.origin = origin{files: slices.Clone(files), params: params}
 	for _, name := range files {
 		l.files = append(l.files, name)

@@ -51,6 +51,7 @@ var synonyms = map[string][]string{
 	"env":         {"environment"},
 	"unit":        {"service", "systemd"},
 	"nodes":       {"hosts", "machines", "servers", "on"},
+	"defaults":    {"common", "shared", "global", "appdefaults"},
 	"health":      {"healthcheck"},
 
 	"failover_timeout": {"failover"},

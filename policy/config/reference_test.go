@@ -102,6 +102,8 @@ func afterChange(prefix, name string) string {
 	switch s := stepFor(prefix, name); {
 	case prefix != "" && name == "with": // package rollout stops and starts the group
 		return string(byAppRestart)
+	case prefix+name == "defaults":
+		return "as if you changed each app"
 	case s == byApply, s == byReload, s == byNothing:
 		return "nothing restarts"
 	default:
@@ -204,7 +206,7 @@ func TestReloadDoesWhatTheReferenceSays(t *testing.T) {
 		})
 	}
 	for _, k := range newConfig().keys() {
-		if k.name != "apps" && stepFor("", k.name) != byNothing {
+		if k.name != "apps" && k.name != "defaults" && stepFor("", k.name) != byNothing {
 			check("", k.name, "%s: %s")
 		}
 	}
@@ -269,7 +271,7 @@ const externalYAML = "nats: {server: x, creds: /c, tlsca: /a, tlscert: /t, tlske
 func TestRichYAMLHasAllKeys(t *testing.T) {
 	for _, k := range flatten("", newConfig().keys()) {
 		name := strings.TrimSuffix(k.name, "."+k.entry)
-		if !strings.Contains(richYAML+externalYAML, name[strings.LastIndexByte(name, '.')+1:]+":") {
+		if !strings.Contains(richYAML+externalYAML+mixedDefaults, name[strings.LastIndexByte(name, '.')+1:]+":") {
 			t.Errorf("richYAML lacks %s", k.name)
 		}
 	}

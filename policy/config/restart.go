@@ -21,16 +21,30 @@ func (a App) mayBeUnhealthy() bool { return a.Checks.Health.IsSet() || a.Compose
 
 // restartLimit returns the field for restart. It prints no defaults where writing them would change their meaning.
 func restartLimit(a *App, keys []key) field {
-	f := inline(keys).before(func(d *decoder, v *tree.Value) {
-		a.RestartGiven = true
-		d.entryAt[entryID{"restart", string(a.Name)}] = v.At
-	})
 	for i, k := range keys {
-		keys[i].field = k.field.before(func(d *decoder, v *tree.Value) { d.entryAt[entryID{"restart." + k.name, string(a.Name)}] = v.At })
+		keys[i].field = k.field.before(notePlace(a, "restart."+k.name))
+	}
+	f := inline(keys)
+	readMapping := f.read
+	f.read = func(d *decoder, v tree.Value, what string) {
+		if v.Text != "" {
+			findKey(keys, "when").read(d, v, what)
+			return
+		}
+		readMapping(d, v, what)
+		if pairs := entriesOf(v); len(pairs) != 1 || pairs[0].Key.Text != "when" {
+			a.RestartGiven = true
+			d.entryAt[entryID{"restart", string(a.Name)}] = v.At
+		}
 	}
 	return f.printIfUnset(func() bool {
 		return a.MovesIfUnhealthy() || a.Schedule.IsSet() && !a.RestartGiven
 	}, "")
+}
+
+// notePlace returns a function for field.before that remembers where an app's key stands.
+func notePlace(a *App, key string) func(*decoder, *tree.Value) {
+	return func(d *decoder, v *tree.Value) { d.entryAt[entryID{key, string(a.Name)}] = v.At }
 }
 
 // trimRestartGiven clears the flag where it makes no difference, so that such apps compare as equal.

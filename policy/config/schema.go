@@ -5,6 +5,7 @@ package config
 import (
 	"encoding/json"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/regent/regent/policy"
@@ -50,10 +51,55 @@ type schema map[string]any
 
 // JSONSchema returns the schema of a YAML file. It checks names and types. Load checks much more.
 func JSONSchema() []byte {
-	s := objectSchema(documentedKeys())
+	keys := documentedKeys()
+	s := objectSchema(keys)
+	addDefaults(s, keys)
 	s["$schema"], s["title"] = "http://json-schema.org/draft-07/schema#", "The configuration of regent"
 	text, _ := json.MarshalIndent(s, "", "  ") // texts, lists and maps can always be encoded
 	return append(text, '\n')
+}
+
+// addDefaults describes the keys of "defaults", and lets an app turn each of them off.
+func addDefaults(file schema, keys []key) {
+	shared := slices.DeleteFunc(slices.Clone(findKey(keys, "apps").keys), func(k key) bool { return ownKeys[k.name] != "" })
+	times := findKey(shared, "schedule")
+	times.keys = slices.DeleteFunc(slices.Clone(times.keys), func(k key) bool { return k.name == "cron" })
+	block := objectSchema(shared)
+	block["description"] = plainText(findKey(keys, "defaults").meaning)
+	file.child("properties")["defaults"] = block
+	app := file.child("properties").child("apps").child("additionalProperties").child("properties")
+	for _, k := range shared {
+		app.child(k.name).allowNull()
+	}
+}
+
+// child returns a nested schema, or nil.
+func (s schema) child(name string) schema {
+	inner, _ := s[name].(schema)
+	return inner
+}
+
+// allowNull changes the schema of a key, and those of its nested keys.
+func (s schema) allowNull() {
+	switch types := s["type"].(type) {
+	case string:
+		s["type"] = []string{types, "null"}
+	case []string:
+		s["type"] = union(types, []string{"null"})
+	}
+	if words, ok := s["enum"].([]string); ok {
+		s["enum"] = append(convert(words, func(word string) any { return word }), nil)
+	}
+	if forms, ok := s["anyOf"].([]schema); ok {
+		forms[0].allowNull()
+		s["anyOf"] = append(forms, schema{"type": "null"})
+	}
+	for _, name := range sortedKeys(s.child("properties")) {
+		s.child("properties").child(name).allowNull()
+	}
+	if entry := s.child("additionalProperties"); entry != nil {
+		entry.allowNull()
+	}
 }
 
 func objectSchema(keys []key) schema {

@@ -86,15 +86,16 @@ const (
 
 // Value is a value in a file.
 type Value struct {
-	At     Position
-	Kind   Kind
-	Erlang bool    // false: YAML
-	binary bool    // the String was written as <<…>>
-	Text   string  // the text of a scalar; numbers are decimal
-	Raw    string  // a number or boolean as YAML has it, an Erlang integer, or the bytes of a binary
-	Older  string  // the number that YAML 1.1 reads, if YAML 1.2 reads something else: 010, 1_000
-	Items  []Value // the elements of a list or tuple
-	Pairs  []Pair  // the entries of a map, as written; a key may occur twice
+	At      Position
+	Kind    Kind
+	Erlang  bool    // false: YAML
+	Spelled bool    // the Null was written as null or ~, and not left empty
+	binary  bool    // the String was written as <<…>>
+	Text    string  // the text of a scalar; numbers are decimal
+	Raw     string  // a number or boolean as YAML has it, an Erlang integer, or the bytes of a binary
+	Older   string  // the number that YAML 1.1 reads, if YAML 1.2 reads something else: 010, 1_000
+	Items   []Value // the elements of a list or tuple
+	Pairs   []Pair  // the entries of a map, as written; a key may occur twice
 }
 
 // Pair is an entry of a map.

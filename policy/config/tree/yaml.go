@@ -166,7 +166,7 @@ func resolve(at Position, text string) Value {
 	v := Value{Kind: String, Text: text}
 	switch {
 	case yamlNull.MatchString(text):
-		return Value{}
+		return Value{Spelled: text != ""}
 	case yamlBool.MatchString(text):
 		v.Kind, v.Text, v.Raw = Bool, strings.ToLower(text), text
 	case yamlInfinite.MatchString(text):

@@ -43,7 +43,7 @@ type Cluster struct {
 	Dir string
 
 	// Lease is how long the other peers wait before they take the functions of a lost peer. It must be
-	// at least 3 s longer than Grace. Default: 13 s longer than Grace, so 15 s.
+	// at least 3 s longer than Grace. Default: 18 s longer than Grace, so 20 s.
 	Lease time.Duration
 	// Grace is the least time that a function has to return when its context ends. Nothing can stop a
 	// goroutine, so a function that is late ends the whole program. Default: 2 s.

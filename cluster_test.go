@@ -192,8 +192,12 @@ func TestAFunctionThatEndsEarlyIsCalledAgain(t *testing.T) {
 		_ = c.Go(name, func(context.Context, regent.Start) error { calls[name].Add(1); return end() })
 	}
 	l.run(0, c)
+	want := int32(5) // more than the limit of restarts, after which the node pauses for ten seconds
+	if testing.Short() {
+		want = 2
+	}
 	for name, count := range calls {
-		wait.Seeing(t, "more calls than the limit of restarts: "+name, func() (string, bool) { return fmt.Sprint(count.Load()), count.Load() > 4 })
+		wait.Seeing(t, "further calls of "+name, func() (string, bool) { return fmt.Sprint(count.Load()), count.Load() >= want })
 	}
 	l.await("steady", 0)
 	if err := c.Go("late", idle); err == nil || !strings.Contains(err.Error(), "before Run") {

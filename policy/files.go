@@ -22,6 +22,7 @@ type Files struct {
 	OtherSpec bool              `json:"other_spec,omitempty"` // the files have another specification than the cluster
 	NewSpec   bool              `json:"new_spec,omitempty"`   // the cluster never had that specification, so the node would exit at a restart
 	Unapplied bool              `json:"unapplied,omitempty"`  // like NewSpec, but the node would stay up
+	Unread    bool              `json:"unread,omitempty"`     // the node's program reads no files again, so "regent apply" can't help
 	Cookie    string            `json:"cookie,omitempty"`     // fingerprint of the cookie that is the key of the hashes
 	Hashes    map[string]string `json:"hashes,omitempty"`     // of the settings in use, by key
 
@@ -41,6 +42,6 @@ func (f *Files) Equal(g *Files) bool {
 	if f == nil || g == nil {
 		return f == g
 	}
-	return f.State == g.State && f.OtherSpec == g.OtherSpec && f.NewSpec == g.NewSpec && f.Unapplied == g.Unapplied && f.Cookie == g.Cookie && maps.Equal(f.Hashes, g.Hashes) &&
+	return f.State == g.State && f.OtherSpec == g.OtherSpec && f.NewSpec == g.NewSpec && f.Unapplied == g.Unapplied && f.Unread == g.Unread && f.Cookie == g.Cookie && maps.Equal(f.Hashes, g.Hashes) &&
 		maps.EqualFunc(f.Replaced, g.Replaced, func(a, b Replacement) bool { return a.At == b.At && a.New == b.New && slices.Equal(a.Old, b.Old) })
 }

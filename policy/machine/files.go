@@ -11,6 +11,8 @@ import (
 type FilesRead struct {
 	Files policy.Files  // without OtherSpec, NewSpec and Unapplied, which the machine sets
 	Specs []policy.Spec // as in the files on disk; empty: the files leave this to the cluster
+
+	AppliesItself bool // the node applies its own specification, so a difference needs no operator
 }
 
 // files is what the machine knows about this node's files.
@@ -38,6 +40,9 @@ func (m *Machine) filesReport() *policy.Files {
 		isNew := f.Files.OtherSpec && !(current.Applied && slices.Contains(current.Before, policy.Digest(m.cfg.Cluster, current.Voters, f.Specs)))
 		exits := m.exitsIfFilesDiffer(f.Specs)
 		f.Files.NewSpec, f.Files.Unapplied = isNew && exits, isNew && !exits
+		if f.Files.Unread && f.Files.OtherSpec && current.Digest == m.spec.overruledBy && !f.Files.NewSpec { // as after a rollback
+			f.Files.Unapplied = true
+		}
 	}
 	return new(f.Files)
 }

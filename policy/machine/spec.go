@@ -3,6 +3,7 @@ package machine
 import (
 	"slices"
 
+	"github.com/regent/regent/internal/policy/phrase"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 )
@@ -17,6 +18,8 @@ type spec struct {
 	joined  bool              // the process had a session or adopted a specification, so it adopts all later changes
 	adopted policy.Revision   // revision of the specification in use; 0: none was adopted yet
 	changes []*call           // commands whose change is not written yet, the oldest first
+
+	overruledBy string // digest of the specification that the node has adopted at its boot, despite its files; only for display
 }
 
 // settled reports whether this node knows and uses the cluster's specification. Before that, it
@@ -239,7 +242,15 @@ func (m *Machine) joinApplied(rec *policy.SpecRecord) {
 func (m *Machine) adoptDespiteFiles(rec *policy.SpecRecord) {
 	detail := "the files of this node differ from the configuration applied by " + string(rec.Node) +
 		". It uses the applied one. If its files are old, replace them. If they are new, run: regent apply"
-	m.emit(audit.Event{Type: audit.Config, Node: m.cfg.Self, Warning: true, Detail: detail})
+	if m.files.Files.Unread {
+		detail = "the configuration of this node differs from the one applied by " + string(rec.Node) + ". It uses the applied one. " + phrase.ToApplyUnread
+	}
+	if !m.files.AppliesItself {
+		m.emit(audit.Event{Type: audit.Config, Node: m.cfg.Self, Warning: true, Detail: detail})
+	}
+	if !m.spec.settled() {
+		m.spec.overruledBy = rec.Digest
+	}
 	newFiles := !m.spec.settled() && !slices.Contains(rec.Before, m.spec.current.Digest)
 	m.adopt(rec)
 	for _, a := range m.apps {
@@ -301,7 +312,9 @@ func (m *Machine) drop(a *app) {
 		if a.intent != nil {
 			a.intent.before.boot = bootDeferred // keep this state even if an earlier command is undone
 		}
-		m.emit(audit.Event{Type: audit.AppStartFailed, App: a.App, Node: m.cfg.Self, Warning: true, Detail: "the applied configuration does not have this app"})
+		if !m.files.AppliesItself {
+			m.emit(audit.Event{Type: audit.AppStartFailed, App: a.App, Node: m.cfg.Self, Warning: true, Detail: "the applied configuration does not have this app"})
+		}
 	}
 	a.dropped, a.started, a.take = true, false, takeNone
 	if a.order.starts() {

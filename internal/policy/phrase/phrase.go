@@ -76,3 +76,6 @@ func ToStartNodes(nodes ...node.Name) string {
 func NotCompared(n node.Name) string {
 	return fmt.Sprintf("%s does not answer, so its files were not compared. Copy the file there. When the node is back, run: regent apply", n)
 }
+
+// ToApplyUnread is the advice for a node whose configuration is not the applied one, and whose program reads no files again.
+const ToApplyUnread = "If the node's configuration is old, restart it with the new one. If it is new, run: regent config apply FILE"

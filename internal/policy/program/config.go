@@ -37,7 +37,7 @@ type Timing struct{ Lease, Grace time.Duration }
 
 const (
 	defaultGrace = 2 * time.Second
-	defaultRest  = 13 * time.Second // of the lease, beside the grace
+	defaultRest  = 18 * time.Second // of the lease, beside the grace
 )
 
 // NewTiming sets the defaults, and checks that the lease has room for the grace.

@@ -48,6 +48,7 @@ type ReloadSettings struct {
 	Roster     *roster.Roster
 
 	Hidden, External bool
+	AppliesItself    bool // see machine.FilesRead
 }
 
 // Reloader gives a running node a new configuration. config.PlanReload decides what changes.
@@ -386,6 +387,11 @@ type filesDescription struct {
 // describe compares the node with its files, which are nil if the node has none or can't read them.
 func (r *Reloader) describe(files *config.Config, err error) filesDescription {
 	d := filesDescription{FilesRead: machine.FilesRead{Files: r.inUse()}}
+	d.AppliesItself, d.Files.Unread = r.AppliesItself, r.ReadConfig == nil
+	if d.Files.Unread && !r.AppliesItself {
+		st := r.Agent.Status()
+		d.Specs = r.Agent.Config().SpecsBeside(st.Specs, st.FirstVoters)
+	}
 	if files != nil && err == nil && r.ReadConfig != nil {
 		var plan config.Reload
 		plan, err = r.plan(files)

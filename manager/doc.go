@@ -2,7 +2,8 @@
 //
 // Write an [Application], call [Main] first in main, and then [New] and [Node.Run]. Three such programs with the same
 // configuration and cookie form a cluster, and the app runs on one of them. Voters run a NATS server inside.
-// docs/embed.md begins with a whole program, and package managertest runs a cluster in a test.
+// For most programs, the package at the module's root is enough. docs/embed.md has a whole program for each,
+// and package managertest runs a cluster in a test.
 //
 // A program can also start and move apps itself. It waits for Connected first, then calls StartApp,
 // StopApp, Takeover, Permit, Load and so on. These are the calls of OTP's application module;

@@ -26,7 +26,7 @@ var ranBy = map[string]string{
 	"docs/monitoring.md":          "TestNotify in tests/external; the service by tests/install",
 	"docs/nats.md":                "TestInstallOnThreeExternalServers in tests/install",
 	"docs/erlang.md":              "TestTypedCommands in tests/integration",
-	"docs/embed.md":               "TestHello in tests/examples; TestTalk in tests/integration",
+	"docs/embed.md":               "TestBilling and TestHello in tests/examples; TestTalk in tests/integration",
 	"docs/access.md":              "TestRolesTable and TestRevokedLogin in tests/integration",
 	"docs/install.md":             "TestInstall in tests/install",
 	"docs/services.md":            "TestServicesGuide and TestNginx in tests/install",

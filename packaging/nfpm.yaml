@@ -21,10 +21,8 @@ contents:
   - {dst: /etc/regent, packager: deb, type: dir, file_info: {mode: 0755}}
   - {src: packaging/needrestart.conf, dst: /etc/needrestart/conf.d/regent.conf, type: config|noreplace, file_info: {mode: 0644}}
   - {src: "${LICENSES}", dst: /usr/share/doc/regent/copyright, expand: true, file_info: {mode: 0644}}
-  - {src: "docs/*.md", dst: /usr/share/doc/regent/docs/, file_info: {mode: 0644}}
-  - {src: "docs/dev/*.md", dst: /usr/share/doc/regent/docs/dev/, file_info: {mode: 0644}}
-  - {src: SECURITY.md, dst: /usr/share/doc/regent/SECURITY.md, file_info: {mode: 0644}}
-  - {src: CHANGELOG.md, dst: /usr/share/doc/regent/CHANGELOG.md, file_info: {mode: 0644}}
+  # With a slash at the end of dst, nfpm would put all files into one directory.
+  - {src: "${SHARE}/doc/regent", dst: /usr/share/doc/regent, expand: true, file_info: {mode: 0644}}
   - {src: "${SHARE}/man/man1/*", dst: /usr/share/man/man1/, expand: true, file_info: {mode: 0644}}
   - {src: "${SHARE}/man/man5/*", dst: /usr/share/man/man5/, expand: true, file_info: {mode: 0644}}
   - {src: "${SHARE}/regent/cluster.schema.json", dst: /usr/share/regent/cluster.schema.json, expand: true, file_info: {mode: 0644}}

@@ -8,10 +8,10 @@ import (
 	"runtime"
 )
 
-// shareDir has the man pages, the scripts for shells and the schema, as they lie below /usr/share.
+// shareDir has the manual, the man pages, the scripts for shells and the schema, as they lie below /usr/share.
 func shareDir() string { return filepath.Join(filepath.Dir(*binary), "share") }
 
-// writeShare lets regent describe itself. A program for another machine can't run here.
+// writeShare lets regent describe itself, and adds the manual. A program for another machine can't run here.
 func writeShare() error {
 	cmd := exec.Command(*binary, "write-share", shareDir())
 	if runtime.GOOS != "linux" || runtime.GOARCH != *arch {
@@ -21,7 +21,10 @@ func writeShare() error {
 		return err
 	}
 	cmd.Stderr = os.Stderr
-	return cmd.Run()
+	if err := cmd.Run(); err != nil {
+		return err
+	}
+	return writeManual(filepath.Join(shareDir(), "doc", "regent"))
 }
 
 // shareEntries returns these files for the archive.

@@ -1,6 +1,7 @@
 package bus
 
 import (
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -104,17 +105,54 @@ func (c *Conn) dialAlternates() {
 		if len(kept) >= alternatesMax || addr == c.current.Load().url || slices.ContainsFunc(kept, uses) || c.ctx.Err() != nil {
 			return
 		}
-		nc, err := c.connectTo(addr, func(o *nats.Options) {
-			o.AllowReconnect = false // Alternate makes a new connection instead
-			o.InProcessServer = nil
-			o.Name += " (alternate)"
-		})
-		if err != nil {
-			c.log.Debug("can't open a spare connection to another NATS server", "cause", err)
-		} else if !c.atOtherServer(nc) || !a.add(nc, len(kept)) {
-			nc.Close()
-		}
+		_ = c.dialAlternate(addr, len(kept)) // it logs its error
 	})
+	if !c.access.Embedded && c.clustered && len(c.Servers()) <= alternatesMax && len(a.list()) == 0 {
+		c.dialUnlisted()
+	}
+}
+
+// balancerTries is how often an address is dialed in the hope for another server.
+const balancerTries = 4
+
+// dialUnlisted finds one alternate if the list has too few servers. A listed address may belong to a load balancer,
+// and the servers may have named others. It dials one at a time, because an account may allow few connections.
+func (c *Conn) dialUnlisted() {
+	goesOn := func() bool { return len(c.alternates.list()) == 0 && c.ctx.Err() == nil }
+	for _, addr := range c.Servers() {
+		for try := 0; try < balancerTries && goesOn(); try++ {
+			if c.dialAlternate(addr, 0) != nil {
+				break
+			}
+		}
+	}
+	if !goesOn() {
+		return
+	}
+	for _, addr := range c.NATS().Servers() {
+		if goesOn() && !c.isListed(hostAndPort(addr)) && errors.Is(c.dialAlternate(addr, 0), ErrRefused) {
+			_ = c.dialAlternate(addr, 0) // with the other name for TLS
+		}
+	}
+}
+
+// dialAlternate keeps the new connection only if it is at a new server. old is as in alternates.add.
+func (c *Conn) dialAlternate(addr string, old int) error {
+	nc, err := c.connectTo(addr, func(o *nats.Options) {
+		o.AllowReconnect = false // Alternate makes a new connection instead
+		o.InProcessServer = nil
+		o.Name += " (alternate)"
+		c.setTLSName(o, hostAndPort(addr))
+	})
+	if err != nil {
+		c.log.Debug("can't open a spare connection to another NATS server", "cause", err)
+		return err
+	}
+	c.tlsNames.prove(nc)
+	if !c.atOtherServer(nc) || !c.alternates.add(nc, old) {
+		nc.Close()
+	}
+	return nil
 }
 
 // add puts a new connection before the old ones, which may have failed. old is their number. add returns false if

@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/nats-io/nats.go"
 
@@ -36,6 +37,9 @@ type Bus struct {
 	process policy.Nonce
 	log     *limitedLog
 	changes chan *nats.Msg
+
+	onPulse nats.MsgHandler           // set by SubscribePulses
+	spare   atomic.Pointer[nats.Conn] // see KeepSpare; nil: there is none
 
 	mu    sync.Mutex
 	stats Stats
@@ -81,11 +85,11 @@ func (b *Bus) drop(counter *uint64, topic, text string, msg *nats.Msg, cause err
 func (b *Bus) PublishHeartbeat(h machine.Heartbeat, to ...node.Name) error {
 	data, err := encodeHeartbeat(h)
 	if err == nil && len(to) == 0 {
-		return b.conn.NATS().Publish(b.cluster.Heartbeat(h.Node), data)
+		return b.publish(b.cluster.Heartbeat(h.Node), data)
 	}
 	for _, n := range to {
 		if err == nil {
-			err = b.conn.NATS().Publish(b.cluster.directHeartbeat(n, token(h.Node)), data)
+			err = b.publish(b.cluster.directHeartbeat(n, token(h.Node)), data)
 		}
 	}
 	return err

@@ -81,6 +81,8 @@ type Conn struct {
 	keyless      atomic.Bool
 	refusedSince atomic.Pointer[time.Time] // nil if no server has refused since the last connect
 	alternates   alternates
+	tlsNames     tlsNames
+	clustered    bool                       // the first server is part of a cluster
 	current      atomic.Pointer[serverInfo] // the server of the main connection. It is a copy, because nats.go holds its lock while it dials
 	wanted       atomic.Pointer[url.URL]    // the server for the next attempt to reconnect; nil: any
 	servers      atomic.Pointer[[]string]   // see SetServers
@@ -163,6 +165,9 @@ func (c *Conn) tryEachServer() error {
 	for _, addr := range urls {
 		nc, err := c.connectTo(addr, c.reconnectForever)
 		if err == nil {
+			cluster := nc.ConnectedClusterName()
+			c.clustered = cluster != "" && cluster != nc.ConnectedServerName() // a single leaf node gives its own name
+			c.tlsNames.learn(nc)
 			c.current.Store(serverOf(nc))
 			c.nc.Store(nc)
 			if c.access.InProcess != nil {
@@ -237,11 +242,13 @@ func (c *Conn) reconnectForever(o *nats.Options) {
 		if nc := c.NATS(); nc != nil {
 			Sleep(c.ctx, c.opts.RedialPause)
 			c.setKey(&nc.Opts)
+			c.setTLSName(&nc.Opts, addr)
 		}
 		return c.dialTCP(network, addr)
 	})
 	o.ConnectedCB = func(nc *nats.Conn) {
 		c.refusedSince.Store(nil)
+		c.tlsNames.prove(nc)
 		c.current.Store(serverOf(nc))
 		c.log.Info("connected to NATS", "url", nc.ConnectedUrl(), "server", nc.ConnectedServerName())
 	}
@@ -348,6 +355,9 @@ func (c *Conn) Access() cred.Access {
 	return c.access.At(slices.Concat(c.Servers(), c.NATS().DiscoveredServers(), c.namedInGreeting())...)
 }
 
+// Clustered reports whether the first server was part of a cluster.
+func (c *Conn) Clustered() bool { return c.clustered }
+
 // Servers returns the servers of Dial, or of the last SetServers.
 func (c *Conn) Servers() []string { return slices.Clone(*c.servers.Load()) }
 
@@ -370,6 +380,9 @@ func (c *Conn) MoveTo(ctx context.Context, server string) error {
 	wanted, err := url.Parse(server)
 	if err != nil {
 		return fmt.Errorf("reconnect: %w", err)
+	}
+	if known := c.NATS().Servers(); !c.access.Embedded && !slices.Contains(known, server) { // a server that is cut off stops naming the others
+		_ = c.NATS().SetServerPool(append(known, server)) // after an error, another server is used
 	}
 	c.wanted.Store(wanted)
 	return c.reconnect(ctx)

@@ -21,20 +21,27 @@ type versionedPulse struct {
 func (b *Bus) PublishPulse(p machine.Pulse, to ...node.Name) (err error) {
 	data, _ := json.Marshal(versionedPulse{wireVersion, p}) // always encodes
 	for _, n := range to {
-		err = cmp.Or(b.conn.NATS().Publish(b.cluster.pulse(n, token(p.Node)), data), err)
+		subject := b.cluster.pulse(n, token(p.Node))
+		if spare := b.spare.Load(); spare != nil {
+			_ = spare.Publish(subject, data) // the main connection may still work
+		}
+		err = cmp.Or(b.publish(subject, data), err)
 	}
 	return err
 }
 
 // SubscribePulses calls heard() for each pulse and each answer that is sent to this node.
 func (b *Bus) SubscribePulses(heard func(machine.Pulse)) (stop func(), err error) {
-	return b.subscribe(b.cluster.pulse(b.self, "*"), func(msg *nats.Msg) {
-		if p, err := read(msg, decodePulse); err == nil {
-			heard(p)
-		} else {
+	var seen recent
+	b.onPulse = func(msg *nats.Msg) {
+		p, err := read(msg, decodePulse)
+		if err != nil {
 			b.drop(&b.stats.Malformed, "pulse", "pulse dropped", msg, err)
+		} else if b.conn.access.Embedded || seen.isNew(msg.Data) {
+			heard(p)
 		}
-	})
+	}
+	return b.subscribe(b.cluster.pulse(b.self, "*"), b.onPulse)
 }
 
 // pulseSizeMax is far above any real pulse. A witness repeats what it gets.

@@ -17,10 +17,9 @@ import (
 // externalNATS is what the servers have said since the node's start.
 type externalNATS struct {
 	// These describe the first server.
-	clustered bool
-	direct    bool   // see holdsStore
-	local     bool   // it sees the node at a loopback address, so no proxy leads to another machine
-	tlsName   string // the host name in its certificate
+	direct  bool   // see holdsStore
+	local   bool   // it sees the node at a loopback address, so no proxy leads to another machine
+	tlsName string // the host name in its certificate
 
 	stop func()
 
@@ -32,8 +31,6 @@ type externalNATS struct {
 // followExternal keeps c.external current until Close.
 func (c *Connections) followExternal() {
 	e, nc := &c.external, c.NATS()
-	cluster := nc.ConnectedClusterName()
-	e.clustered = cluster != "" && cluster != nc.ConnectedServerName() // a single leaf node gives its own name
 	e.direct = c.holdsStore(nc)
 	if ip, err := nc.GetClientIP(); err == nil {
 		e.local = ip.IsLoopback() && c.Access.Proxy == ""

@@ -49,7 +49,7 @@ func (c *Connections) EnoughAnswer(ctx context.Context) bool {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	_, size := c.external.known()
-	enough := harm.Servers{Listed: max(len(c.Servers()), size), External: !c.Access.Embedded, Clustered: c.external.clustered}.Enough()
+	enough := harm.Servers{Listed: max(len(c.Servers()), size), External: !c.Access.Embedded, Clustered: c.Clustered()}.Enough()
 	answers, answered := make(chan answer), map[answerKind][]string{}
 	for due := time.After(0); ; {
 		select {
@@ -118,7 +118,7 @@ func (c *Connections) storeAnswers(ctx context.Context, nc *nats.Conn) bool {
 func (c *Connections) mayHideServers() bool {
 	e := &c.external
 	urls, _ := e.known()
-	return !e.direct || !e.local || e.clustered && len(urls) < 2
+	return !e.direct || !e.local || c.Clustered() && len(urls) < 2
 }
 
 // AllOnThisMachine reports whether each server of the store has an address of this machine. It does not ask DNS.

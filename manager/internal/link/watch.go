@@ -92,16 +92,62 @@ func (w *Watch) answers(ctx context.Context, p voters.Probe) bool {
 // moveTo moves all connections of the node to another server.
 func (w *Watch) moveTo(ctx context.Context, to string) {
 	w.Log.Warn("the NATS server of this node can't reach the records: the node connects to another server", "server", w.Conn.NATS().ConnectedServerName())
+	bad := w.Conn.NATS().ConnectedServerId()
+	for _, conn := range append([]*bus.Conn{w.Conn.Conn}, w.Conn.extra...) {
+		w.leave(ctx, conn, bad, to)
+	}
+}
+
+// leave reconnects until conn is no longer at the server with the ID bad. A load balancer may choose that server again.
+func (w *Watch) leave(ctx context.Context, conn *bus.Conn, bad, to string) {
 	limited, cancel := context.WithTimeout(ctx, w.Lease.TTL)
 	defer cancel()
-	for _, conn := range append([]*bus.Conn{w.Conn.Conn}, w.Conn.extra...) {
+	for try := 0; try < voters.MoveTries; try++ {
 		if d, ok := w.Conn.Access.InProcess.(*dialer); ok { // the connections of a former voter
 			d.wanted.Store(&to)
 		}
-		if err := conn.MoveTo(limited, to); err != nil && ctx.Err() == nil {
+		err := conn.MoveTo(limited, to)
+		if err != nil && ctx.Err() == nil {
 			w.Log.Warn("could not connect to another server", "err", err)
 		}
+		if err != nil || conn.NATS().ConnectedServerId() != bad {
+			return
+		}
 	}
+}
+
+// Extras moves an extra connection that is alone on a bad server, until ctx ends. No renewal would show that fault,
+// but the node would answer no command.
+func (w *Watch) Extras(ctx context.Context) {
+	for bus.SleepToBeat(ctx, voters.ExtraCheck) {
+		for _, conn := range w.Conn.extra {
+			if bad := conn.NATS().ConnectedServerId(); w.isStranded(ctx, conn) {
+				w.Log.Warn("the NATS server for commands can't reach this node's other server: the node leaves it", "server", conn.NATS().ConnectedServerName())
+				w.leave(ctx, conn, bad, w.Conn.NATS().ConnectedUrl())
+			}
+		}
+	}
+}
+
+func (w *Watch) isStranded(ctx context.Context, extra *bus.Conn) bool {
+	if id := extra.NATS().ConnectedServerId(); id == "" || id == w.Conn.NATS().ConnectedServerId() {
+		return false
+	}
+	for _, p := range voters.ExtraProbes(w.Lease) {
+		answers := false
+		if p.Read {
+			answers = w.answers(ctx, p)
+		} else {
+			limited, cancel := context.WithTimeout(ctx, p.Within)
+			_, err := extra.NATS().RequestWithContext(limited, bus.Cluster(w.Conn.cluster).Ping(w.Roster.Self), nil)
+			cancel()
+			answers = err == nil
+		}
+		if answers != p.Answers {
+			return false
+		}
+	}
+	return true
 }
 
 const (

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -24,6 +25,8 @@ type alternates struct {
 	conns   []*nats.Conn // the preferred one comes first; the list is replaced and never changed
 	idle    *time.Timer  // closes the connections; nil before their first use
 	dialing sync.Mutex   // locked while dialAlternates runs
+
+	askedAt atomic.Pointer[time.Time] // the last call of Conn.Alternate
 }
 
 func (a *alternates) list() []*nats.Conn {
@@ -62,6 +65,21 @@ func (a *alternates) close(conns ...*nats.Conn) {
 // still work when only the link to its first server is cut. Alternate never blocks: it returns nil
 // while it connects in the background. Call it for each use, because the connection may be replaced.
 func (c *Conn) Alternate() *nats.Conn {
+	c.alternates.askedAt.Store(new(time.Now()))
+	return c.firstAlternate()
+}
+
+// spare is like Alternate, for a caller that never stops asking. It closes a second connection that nobody else needs,
+// because an account may allow few.
+func (c *Conn) spare() *nats.Conn {
+	nc, askedAt := c.firstAlternate(), c.alternates.askedAt.Load()
+	if nc != nil && (askedAt == nil || time.Since(*askedAt) > alternatesIdleMax) {
+		c.alternates.close(slices.DeleteFunc(slices.Clone(c.alternates.list()), func(other *nats.Conn) bool { return other == nc })...)
+	}
+	return nc
+}
+
+func (c *Conn) firstAlternate() *nats.Conn {
 	c.alternates.noteUse()
 	for _, nc := range c.alternates.list() {
 		if c.atOtherServer(nc) {
@@ -107,21 +125,21 @@ func (c *Conn) dialAlternates() {
 		}
 		_ = c.dialAlternate(addr, len(kept)) // it logs its error
 	})
-	if !c.access.Embedded && c.clustered && len(c.Servers()) <= alternatesMax && len(a.list()) == 0 {
-		c.dialUnlisted()
+	if !c.access.Embedded && c.clustered && len(c.Servers()) <= alternatesMax {
+		c.dialUnlisted(len(kept))
 	}
 }
 
 // balancerTries is how often an address is dialed in the hope for another server.
-const balancerTries = 4
+const balancerTries = 6
 
-// dialUnlisted finds one alternate if the list has too few servers. A listed address may belong to a load balancer,
+// dialUnlisted finds alternates if the list has too few servers. A listed address may belong to a load balancer,
 // and the servers may have named others. It dials one at a time, because an account may allow few connections.
-func (c *Conn) dialUnlisted() {
-	goesOn := func() bool { return len(c.alternates.list()) == 0 && c.ctx.Err() == nil }
+func (c *Conn) dialUnlisted(old int) {
+	goesOn := func() bool { return len(c.alternates.list()) < alternatesMax && c.ctx.Err() == nil }
 	for _, addr := range c.Servers() {
 		for try := 0; try < balancerTries && goesOn(); try++ {
-			if c.dialAlternate(addr, 0) != nil {
+			if c.dialAlternate(addr, old) != nil {
 				break
 			}
 		}
@@ -130,8 +148,8 @@ func (c *Conn) dialUnlisted() {
 		return
 	}
 	for _, addr := range c.NATS().Servers() {
-		if goesOn() && !c.isListed(hostAndPort(addr)) && errors.Is(c.dialAlternate(addr, 0), ErrRefused) {
-			_ = c.dialAlternate(addr, 0) // with the other name for TLS
+		if goesOn() && !c.isListed(hostAndPort(addr)) && errors.Is(c.dialAlternate(addr, old), ErrRefused) {
+			_ = c.dialAlternate(addr, old) // with the other name for TLS
 		}
 	}
 }

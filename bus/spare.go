@@ -39,7 +39,7 @@ func (b *Bus) KeepSpare(ctx context.Context) {
 	}
 	defer use(nil)
 	for pause := spareCheck; ctx.Err() == nil; {
-		nc := b.conn.Alternate()
+		nc := b.conn.spare()
 		use(nc)
 		if nc != nil {
 			pause = spareCheck

@@ -12,6 +12,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/policy/replica"
 )
 
 // Quorum is the state of the bucket's replicas according to their leader. It is for display and for
@@ -23,6 +24,8 @@ type Quorum struct {
 	Led     time.Duration // how long Leader has been the leader; 0: unknown
 	Now     time.Time     // the leader's wall clock
 	Peers   []Peer        // the other replicas, as listed by the leader
+
+	Faults []replica.Fault // by this report, and the earlier ones of this Store
 }
 
 // Peer is one follower.
@@ -35,21 +38,35 @@ func (s *Store) Quorum(ctx context.Context) (Quorum, error) {
 	if err != nil {
 		return Quorum{Servers: int(s.replicas.Load())}, wrap(err, "quorum of bucket %q", s.Bucket())
 	}
+	return s.observe(info), nil
+}
+
+// observe takes a report of the leader.
+func (s *Store) observe(info *jetstream.StreamInfo) Quorum {
 	c := cmp.Or(info.Cluster, &jetstream.ClusterInfo{Leader: s.records.nc.ConnectedServerName()})
 	q := Quorum{Servers: 1 + len(c.Replicas), Leader: c.Leader, Now: info.TimeStamp}
 	if c.LeaderSince != nil {
 		q.Led = info.TimeStamp.Sub(*c.LeaderSince)
 	}
 	heard := 1
+	var peers []replica.Peer
 	for _, p := range c.Replicas {
 		q.Peers = append(q.Peers, *p)
+		peers = append(peers, replica.Peer{Server: p.Name, Silent: p.Active, Current: p.Current, Lag: p.Lag})
 		if !p.Offline {
 			heard++
 		}
 	}
 	q.OK = heard > q.Servers/2
-	return q, nil
+	s.observing.Lock()
+	defer s.observing.Unlock()
+	s.observed.Observe(time.Now(), q.Led, peers)
+	q.Faults = s.observed.Faults()
+	return q
 }
+
+// LacksReplicas reports whether the bucket had fewer than three replicas at the last check.
+func (s *Store) LacksReplicas() bool { return s.replicas.Load() < replica.Wanted }
 
 // Redundant reports whether the bucket has three replicas, and the connection knows another server to turn to.
 // Leaf nodes and gateways count as one server, because they need long to give up a silent link.

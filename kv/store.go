@@ -23,6 +23,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/policy/replica"
 	"github.com/regent/regent/policy"
 )
 
@@ -89,6 +90,9 @@ type Store struct {
 	replicas atomic.Int64  // the bucket's replicas at the last check
 	cluster  atomic.Value  // a string: the NATS cluster that had the bucket then
 	created  atomic.Bool   // this store has created the bucket; see Abandon
+
+	observing sync.Mutex
+	observed  replica.Watch
 }
 
 func newStore(nc *nats.Conn, opts Options) *Store {

@@ -275,9 +275,14 @@ func (w *watch) askLeader(ctx context.Context, seq policy.Revision, keys int) (p
 	if err != nil && !errors.Is(err, ErrNoBucket) {
 		info, err = w.store.records.info(ctx, "") // retry once, because an election can make a request fail
 	}
-	switch {
-	case err != nil:
+	if err != nil {
 		return 0, err
+	}
+	w.store.observe(info)
+	replicas := int64(info.Config.Replicas)
+	switch {
+	case w.store.opts.Unsynced && w.store.replicas.Swap(replicas) != replicas: // only a snapshot asks Redundant again
+		return 0, errors.New("the number of replicas has changed")
 	case !info.Created.Equal(w.created):
 		return 0, errors.New("the bucket has another creation time, so it may have been replaced")
 	case policy.Revision(info.State.LastSeq) < seq:

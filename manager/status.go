@@ -16,6 +16,7 @@ import (
 	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/agent"
+	"github.com/regent/regent/manager/internal/keys"
 	"github.com/regent/regent/manager/internal/link"
 	"github.com/regent/regent/manager/internal/roster"
 	"github.com/regent/regent/manager/internal/voter"
@@ -58,13 +59,14 @@ type reporter struct {
 }
 
 type statusSources struct {
-	bus   *bus.Bus
-	store *link.Store
-	seat  *voter.Seat
+	bus    *bus.Bus
+	store  *link.Store
+	seat   *voter.Seat
+	logins *keys.Logins
 }
 
-func (r *reporter) connected(b *bus.Bus, s *link.Store, own *voter.Seat) {
-	r.sources.Store(&statusSources{b, s, own})
+func (r *reporter) connected(b *bus.Bus, s *link.Store, own *voter.Seat, logins *keys.Logins) {
+	r.sources.Store(&statusSources{b, s, own, logins})
 	l := r.plan.lease
 	r.log.Info("lease settings", "ttl", l.TTL, "renewal", l.Renew, "fence", l.Fence(), "kill_grace", l.KillGrace(), "kv_outage", l.KVOutage, "failover_at_most", l.FailoverMax())
 	if l.Short > 0 {
@@ -87,7 +89,7 @@ func (r *reporter) status(ctx context.Context) status.Document {
 		return status.Document{Quorum: quorum}
 	}
 	q := r.askForQuorum(ctx, s)
-	quorum.OK, quorum.Leader = q.OK, q.Leader
+	quorum.OK, quorum.Leader, quorum.Faults, quorum.Room = q.OK, q.Leader, q.Faults, s.store.Room()
 	if q.OK || r.plan.external { // without a quorum, the store's count may be from before a change of the voters
 		quorum.Servers = cmp.Or(q.Servers, quorum.Servers)
 	}
@@ -109,6 +111,7 @@ func (r *reporter) status(ctx context.Context) status.Document {
 		}
 	}
 	doc := st.Document(r.opts.Cluster, quorum, quorum.Down())
+	doc.EndingLogins = s.logins.Ending(time.Now())
 	recordOf := func(policy.App) *job.Record { return nil }
 	if b := s.store.Opened(); b != nil {
 		recordOf = b.WatchedJob

@@ -331,7 +331,7 @@ func (f *doctorFlags) checkWithoutNodes(ctx context.Context, c *client, r *clust
 	r.external, r.onlyCandidates = true, true
 	nodes := doctor.Check{Name: "nodes", Result: doctor.Skipped, Detail: "this cluster has no nodes, and regent run needs none"}
 	records, _ := f.checkStore(ctx, c, nil)
-	r.checks = slices.Concat(r.checks, []doctor.Check{nodes}, doctor.Singletons(doc), records, doctor.Limits(ctx, c.conn, store))
+	r.checks = slices.Concat(r.checks, []doctor.Check{nodes}, doctor.Singletons(doc), records, doctor.Replicas(doc), doctor.Limits(ctx, c.conn, store))
 	if r.checks = append(r.checks, doctor.CandidatePermissions(ctx, c.nc, c.apiPrefix, doc)); f.appContext != "" {
 		r.checks = append(r.checks, f.checkAccounts(ctx, c))
 	}
@@ -382,6 +382,9 @@ func (f *doctorFlags) checkNodes(ctx context.Context, c *client, doc *status.Doc
 		if a.Machine != nil {
 			r.machines[a.Node] = a.Machine
 		}
+	}
+	if len(doctor.Replicas(doc)) > 0 { // the troubles say more
+		store = slices.DeleteFunc(store, func(c doctor.Check) bool { return c.Name == "JetStream" && c.Result != doctor.Failed })
 	}
 	r.checks = slices.Concat(r.checks, doctor.Cluster(doc), doctor.Singletons(doc), doctor.Machines(doc, answers), clocks, copies, store, doctor.SlowVoters(ctx, c.svc.Call, doc, r.machines))
 }

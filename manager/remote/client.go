@@ -136,7 +136,7 @@ func (c Client) StatusFromStore(ctx context.Context) *status.Document {
 	q, _ := s.Quorum(ctx) // after an error, q.OK is false
 	return &status.Document{
 		Schema: status.Schema, Cluster: string(c.Service.Cluster), Zone: time.Local, Nodes: []status.Node{}, Apps: []status.App{},
-		Quorum:     status.Quorum{OK: q.OK, Servers: q.Servers, Leader: q.Leader, Mode: status.External},
+		Quorum:     status.Quorum{OK: q.OK, Servers: q.Servers, Leader: q.Leader, Faults: q.Faults, Mode: status.External},
 		Singletons: candidate.Describe(singletons, policy.TimeOf(time.Now())),
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/regent/regent/internal/policy/copying"
 	"github.com/regent/regent/internal/policy/fault"
+	"github.com/regent/regent/internal/policy/replica"
 	"github.com/regent/regent/internal/policy/standby"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
@@ -38,6 +39,9 @@ type Document struct {
 	WaitFault  fault.Fault `json:"wait_fault,omitempty"` // the cause behind the last text of Waiting
 
 	Files []FileProblem `json:"files,omitempty"`
+
+	// EndingLogins has a sentence for each login with a role that expires soon.
+	EndingLogins []string `json:"ending_logins,omitempty"`
 
 	// Singletons are the names of "regent run". Commands print them among the apps.
 	Singletons []App `json:"singletons,omitempty"`
@@ -228,6 +232,12 @@ type Quorum struct {
 	// Behind says why this node's own copy of the records is incomplete. Until it is complete,
 	// don't stop another voter. Empty: it is complete, or this node runs no server.
 	Behind string `json:"behind,omitempty"`
+
+	// Faults are the replicas that have been dead or behind for a while.
+	Faults []replica.Fault `json:"replica_faults,omitempty"`
+
+	// Room is how many external servers could hold a replica. The node counts them only if there are too few replicas.
+	Room int `json:"room,omitempty"`
 
 	// Stall is set while the store does not answer the renewals of this node, whose lease still lasts.
 	Stall *Stall `json:"stall,omitempty"`

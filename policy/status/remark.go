@@ -46,6 +46,10 @@ const (
 	RemarkTimer     RemarkKind = "timer"     // a systemd timer triggers the app's unit, but the app has no schedule
 
 	RemarkVoterAddress RemarkKind = "voter_address" // the machine has lost the address at which the others seek its voter
+
+	RemarkLoginExpires       RemarkKind = "login_expires"       // the node's login for NATS expires within two weeks
+	RemarkCertificateExpires RemarkKind = "certificate_expires" // a certificate in a file of the node expires within two weeks
+	RemarkServerCertificate  RemarkKind = "server_certificate"  // the certificate of a NATS server expires within two weeks
 )
 
 // IsTrouble reports whether the remark describes the present. The others describe a past event.

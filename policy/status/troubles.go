@@ -30,6 +30,7 @@ func (d *Document) Troubles() trouble.List {
 func (d *Document) clusterTroubles() trouble.List {
 	f := finder{Document: d}
 	f.quorum()
+	f.replicas()
 	f.machines()
 	f.remarks(func(r Remark) bool { return d.FindApp(r.App) == nil })
 	f.waits()
@@ -38,6 +39,7 @@ func (d *Document) clusterTroubles() trouble.List {
 	f.absentNodes()
 	f.leases()
 	f.versions()
+	f.logins()
 	return f.found
 }
 

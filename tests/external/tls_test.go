@@ -34,9 +34,14 @@ type tlsFiles struct{ ca, cert, key string }
 // newTLSFiles makes a CA, and one certificate for both server and client.
 func newTLSFiles(t *testing.T, dir string) tlsFiles {
 	t.Helper()
+	return tlsFilesFor(t, dir, 365*24*time.Hour)
+}
+
+func tlsFilesFor(t *testing.T, dir string, valid time.Duration) tlsFiles {
+	t.Helper()
 	caKey, key := newECKey(t), newECKey(t)
 	ca := &x509.Certificate{
-		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "their CA"}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour),
+		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "their CA"}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(valid),
 		KeyUsage: x509.KeyUsageCertSign, BasicConstraintsValid: true, IsCA: true,
 	}
 	leaf := &x509.Certificate{

@@ -75,25 +75,18 @@ func write(ctx context.Context, s *kv.Store) Check {
 	return ok("write", "acknowledged after %v", took)
 }
 
-// inFlightMax is how many writes may be on their way to a healthy server.
-const inFlightMax = 10
-
+// replicas leaves dead and lagging replicas to the troubles, which need a quorum.
 func replicas(bucket string, q kv.Quorum, down []node.Name) Check {
 	const name = "JetStream"
-	var behind []string
+	var lost []string
 	for _, p := range q.Peers {
-		switch {
-		case p.Offline, slices.Contains(down, node.Name(p.Name)):
-			behind = append(behind, p.Name+" is down")
-		case !p.Current && (p.Lag == 0 || p.Lag > inFlightMax):
-			behind = append(behind, fmt.Sprintf("%s is behind (missing changes: %d)", p.Name, p.Lag))
+		if p.Offline || slices.Contains(down, node.Name(p.Name)) {
+			lost = append(lost, p.Name+" is down")
 		}
 	}
 	switch {
 	case !q.OK:
-		return failed(name, "start these servers. A majority of all servers must run and reach one another", "bucket %s: %s", bucket, strings.Join(behind, ", "))
-	case len(behind) > 0:
-		return warning(name, "start the servers that are down. If a server stays behind, check its disk. For a voter, run: regent doctor --on NODE", "bucket %s: %s", bucket, strings.Join(behind, ", "))
+		return failed(name, "start these servers. A majority of all servers must run and reach one another", "bucket %s: %s", bucket, strings.Join(lost, ", "))
 	case q.Servers < 3:
 		return warning(name, "use three voters, or three NATS servers with three replicas. Then one of them may go down",
 			"bucket %s has too few replicas (%d, led by %s): if a server goes down, all apps stop", bucket, q.Servers, q.Leader)

@@ -25,10 +25,13 @@ const Removed = "(removed)"
 // ownTexts are the fields of type string that never quote an app, a file or a person. Names, states and
 // causes have types of their own, and always stay. A new field is removed until somebody lists it here.
 var ownTexts = []string{
-	"Document.Cluster", "Document.Waiting", "Quorum.Leader", "Quorum.Behind", "Node.Host", "Node.Version",
+	"Document.Cluster", "Document.Waiting", "Quorum.Leader", "Quorum.Behind", "Fault.Server", "Document.EndingLogins", "Node.Host", "Node.Version",
 	"Event.Op", "Event.Clock", "Caller.Name", "Caller.From", "Order.Name", "Order.By", "App.StoppedBy", "Pause.HeldBack", "Failback.Setting",
 	"Schedule.Cron", "Schedule.Zone",
 }
+
+// ownRemarks are the remarks whose texts have only names, paths and dates.
+var ownRemarks = []status.RemarkKind{status.RemarkMount, status.RemarkAdopting, status.RemarkLoginExpires, status.RemarkCertificateExpires, status.RemarkServerCertificate}
 
 // publicSettings are the texts of a configuration that are names, addresses, paths or words of regent. A report
 // leaves out the text of every other key, whatever its type. Numbers and the names in mappings stay.
@@ -110,7 +113,7 @@ func Status(d *status.Document) *status.Document {
 	clean := filtered(d, ownText)
 	for i, n := range d.Nodes {
 		for j, r := range n.Remarks {
-			if r.Kind == status.RemarkMount || r.Kind == status.RemarkAdopting { // other kinds may quote an error
+			if slices.Contains(ownRemarks, r.Kind) { // other kinds may quote an error
 				clean.Nodes[i].Remarks[j].Text = r.Text
 			}
 		}

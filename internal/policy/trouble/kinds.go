@@ -23,6 +23,14 @@ const (
 	FilesDiffer   Kind = "files_differ"
 )
 
+// The replicas of the records, and people's logins.
+const (
+	ReplicaDown      Kind = "replica_down"
+	ReplicaBehind    Kind = "replica_behind"
+	FewReplicas      Kind = "few_replicas"
+	RoleLoginExpires Kind = "role_login_expires"
+)
+
 // Apps.
 const (
 	AppDown         Kind = "app_down"
@@ -86,6 +94,10 @@ const (
 	Timer        Kind = "timer"
 	VoterAddress Kind = "voter_address"
 	OtherRemark  Kind = "remark"
+
+	LoginExpires       Kind = "login_expires"
+	CertificateExpires Kind = "certificate_expires"
+	ServerCertificate  Kind = "server_certificate"
 )
 
 // Row declares a kind.
@@ -122,6 +134,11 @@ var Table = []Row{
 	{Kind: Drained, Level: Degraded, Topic: "drain", Alert: NoAlert, Meaning: "a node is drained"},
 	{Kind: FilesWrong, Level: Degraded, Topic: "configuration files", Alert: "RegentOldFile", Meaning: "the files of a node are broken, outdated, or differ where they must not"},
 	{Kind: FilesDiffer, Level: Notice, Topic: "configuration files", Alert: "RegentOldFile", Meaning: "the files of a node differ from what runs, or from those of other nodes"},
+
+	{Kind: ReplicaDown, Level: Degraded, Topic: "replicas", Meaning: "a server with a replica of the records has not answered for 20 s"},
+	{Kind: ReplicaBehind, Level: Degraded, Topic: "replicas", Meaning: "a replica of the records has lagged for 20 s"},
+	{Kind: FewReplicas, Level: Degraded, Topic: "replicas", Meaning: "the records have fewer than three replicas, although the NATS servers could hold three"},
+	{Kind: RoleLoginExpires, Level: Notice, Topic: "logins", Meaning: "a login from `regent cookie creds --role` expires within two weeks, and has no successor"},
 
 	{Kind: AppDown, Level: Down, Fails: true, Alert: "RegentAppDown", Meaning: "an app should run, but does not"},
 	{Kind: AppChanging, Level: Down, Alert: "RegentAppDown", Meaning: "an app should run, but is still starting, stopping or failing over"},
@@ -174,6 +191,9 @@ var Table = []Row{
 	{Kind: Storage, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "a Compose project does not say where its data lives, or names what it does not have"},
 	{Kind: Timer, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "a systemd timer triggers the unit of an app that has no schedule"},
 	{Kind: VoterAddress, Level: Degraded, Topic: appsOfNode, Meaning: "a machine has lost the address at which the others seek its voter"},
+	{Kind: LoginExpires, Level: Degraded, Topic: "login of {node}", Meaning: "the login of a node for NATS expires within two weeks"},
+	{Kind: CertificateExpires, Level: Degraded, Topic: "certificates of {node}", Meaning: "the client certificate of a node, its CA, or the certificate of its page expires within two weeks"},
+	{Kind: ServerCertificate, Level: Degraded, Topic: "certificates", Meaning: "the certificate of a NATS server expires within two weeks"},
 	{Kind: OtherRemark, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "a newer node reports something that this version does not know"},
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/policy/copying"
+	"github.com/regent/regent/internal/policy/replica"
 	"github.com/regent/regent/internal/policy/standby"
 	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
@@ -71,6 +72,16 @@ func files(state policy.FileState) func(cluster) {
 
 func remark(kind status.RemarkKind) func(cluster) {
 	return func(c cluster) { c.n2.Remarks = status.Remarks{{App: "web", Kind: kind, Text: "a cause. Its way out"}} }
+}
+
+func nodeRemark(kind status.RemarkKind) func(cluster) {
+	return func(c cluster) { c.n2.Remarks = status.Remarks{{Kind: kind, Text: "a cause. Its way out"}} }
+}
+
+func replicaIs(state replica.State) func(cluster) {
+	return func(c cluster) {
+		c.Quorum = status.Quorum{OK: true, Mode: status.External, Servers: 3, Faults: []replica.Fault{{Server: "s3", State: state}}}
+	}
 }
 
 // copied gives the app the key copy_every, and its standby a report.
@@ -166,5 +177,16 @@ var examples = map[trouble.Kind]func(cluster){
 	trouble.Storage:      remark(status.RemarkStorage),
 	trouble.Timer:        remark(status.RemarkTimer),
 	trouble.VoterAddress: remark(status.RemarkVoterAddress),
-	trouble.OtherRemark:  remark("of_a_newer_node"),
+
+	trouble.ReplicaDown:   replicaIs(replica.Down),
+	trouble.ReplicaBehind: replicaIs(replica.Behind),
+	trouble.FewReplicas: func(c cluster) {
+		c.Quorum = status.Quorum{OK: true, Mode: status.External, Servers: 1, Leader: "s1", Room: 3}
+	},
+	trouble.RoleLoginExpires:   func(c cluster) { c.EndingLogins = []string{"the login of alice expires on 2030-01-02 at 03:04 UTC"} },
+	trouble.LoginExpires:       nodeRemark(status.RemarkLoginExpires),
+	trouble.CertificateExpires: nodeRemark(status.RemarkCertificateExpires),
+	trouble.ServerCertificate:  nodeRemark(status.RemarkServerCertificate),
+
+	trouble.OtherRemark: remark("of_a_newer_node"),
 }

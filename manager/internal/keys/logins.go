@@ -18,6 +18,7 @@ import (
 	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/disk"
+	"github.com/regent/regent/internal/policy/expiry"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
@@ -113,6 +114,13 @@ func (l *Logins) Identify(ctx context.Context, asker service.Asker, isCommand, h
 		return who, service.Errorf(service.CodeUnavailable, "%v: %v", ErrLoginsUnread, err)
 	}
 	return l.Authorize(asker, time.Now())
+}
+
+// Ending returns status.Document.EndingLogins.
+func (l *Logins) Ending(now time.Time) []string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return expiry.Logins(now, l.entries, l.Servers())
 }
 
 func (l *Logins) refresh(ctx context.Context) (access.Logins, error) {

@@ -47,7 +47,8 @@ type Store struct {
 	FirstFingerprints func() map[string]string
 
 	opened atomic.Pointer[kv.Store]
-	swept  atomic.Bool // RemoveForeignStreams has succeeded since the boot
+	room   atomic.Int64 // see Room
+	swept  atomic.Bool  // RemoveForeignStreams has succeeded since the boot
 }
 
 // Opened is like Bucket, but also works during a recovery. The result is nil until the bucket is open.

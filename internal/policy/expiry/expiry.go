@@ -1,0 +1,69 @@
+// Package expiry decides which logins and certificates end soon, and says so.
+package expiry
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/regent/regent/policy/access"
+)
+
+// Warning is how long before its end a login or a certificate is a trouble.
+const Warning = 14 * 24 * time.Hour
+
+// Item is a login or a certificate.
+type Item struct {
+	What string // such as "the certificate FILE"
+	Ends time.Time
+}
+
+// IsDue reports whether the item has ended, or ends soon. The zero time is never.
+func (i Item) IsDue(now time.Time) bool { return !i.Ends.IsZero() && i.Ends.Sub(now) < Warning }
+
+// Text says when the item ends.
+func (i Item) Text(now time.Time) string {
+	verb := "expires"
+	if !now.Before(i.Ends) {
+		verb = "has expired"
+	}
+	return fmt.Sprintf("%s %s on %s", i.What, verb, i.Ends.UTC().Format("2006-01-02 at 15:04 MST"))
+}
+
+// namedMax keeps the advice within the size of a remark.
+const namedMax = 3
+
+// Remark returns the text of a status.Remark about the items that are due, or "".
+func Remark(now time.Time, items []Item, advice string) string {
+	var texts []string
+	for _, i := range slices.SortedStableFunc(slices.Values(items), func(a, b Item) int { return a.Ends.Compare(b.Ends) }) {
+		if i.IsDue(now) && len(texts) < namedMax && !slices.Contains(texts, i.Text(now)) {
+			texts = append(texts, i.Text(now))
+		}
+	}
+	if len(texts) == 0 {
+		return ""
+	}
+	return strings.Join(texts, ", and ") + ". " + advice
+}
+
+// AskServers reports whether a node should fetch the certificates of its servers again. An open connection keeps showing
+// the old one. due says that one of them ends soon, so that somebody may be replacing it.
+func AskServers(sinceLast time.Duration, due, reconnected bool) bool {
+	return reconnected || sinceLast >= 5*time.Minute || due && sinceLast >= 15*time.Second
+}
+
+// Logins returns a sentence for each name whose last valid login ends soon. A login that has ended is no longer listed.
+func Logins(now time.Time, all access.Logins, servers access.Servers) (texts []string) {
+	valid := slices.DeleteFunc(slices.Clone(all), func(l access.Login) bool { return servers.Check(l, now) != nil })
+	for _, l := range valid {
+		outlasts := func(other access.Login) bool {
+			return strings.EqualFold(other.Name, l.Name) && (other.Expires.IsZero() || other.Expires.After(l.Expires))
+		}
+		if item := (Item{"the login of " + l.Name, l.Expires}); item.IsDue(now) && !slices.ContainsFunc(valid, outlasts) {
+			texts = append(texts, item.Text(now))
+		}
+	}
+	return texts
+}

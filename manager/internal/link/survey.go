@@ -1,0 +1,93 @@
+package link
+
+// What do the servers of an external NATS look like? Only a new connection to each can tell.
+
+import (
+	"context"
+	"crypto/x509"
+	"slices"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/regent/regent/bus"
+	"github.com/regent/regent/internal/policy/replica"
+)
+
+// balancerVisits is how often a survey dials an address that may belong to a load balancer.
+const balancerVisits = 8
+
+// survey calls visit() once for each server that it reaches. It uses one connection at a time.
+func (c *Connections) survey(ctx context.Context, visit func(*nats.Conn)) {
+	seen := map[string]bool{}
+	try := func(server string) bool {
+		conn, err := c.logIn(ctx, server)
+		if err != nil {
+			return false
+		}
+		defer conn.Close()
+		if id := conn.NATS().ConnectedServerId(); !seen[id] {
+			seen[id] = true
+			visit(conn.NATS())
+		}
+		return true
+	}
+	lacksServers := func() bool { return c.Clustered() && len(seen) < replica.Wanted }
+	listed := c.Servers()
+	for _, server := range listed {
+		answers := try(server)
+		for i := 1; i < balancerVisits && answers && lacksServers() && len(listed) < replica.Wanted; i++ {
+			answers = try(server)
+		}
+	}
+	for _, server := range c.knownServers() {
+		if lacksServers() && !slices.Contains(listed, server) {
+			try(server)
+		}
+	}
+}
+
+// Chains implements expiring.Servers.
+func (c *Connections) Chains(ctx context.Context) map[string][][]*x509.Certificate {
+	if _, err := c.NATS().TLSConnectionState(); err != nil {
+		return nil
+	}
+	chains := map[string][][]*x509.Certificate{}
+	c.survey(ctx, func(nc *nats.Conn) {
+		state, _ := nc.TLSConnectionState() // empty without TLS
+		chains[nc.ConnectedServerName()] = state.VerifiedChains
+	})
+	return chains
+}
+
+// Reconnects implements expiring.Servers.
+func (c *Connections) Reconnects() uint64 { return c.NATS().Stats().Reconnects }
+
+const (
+	roomCheck   = 2 * time.Second
+	roomRecount = time.Minute
+)
+
+// Room keeps Store.Room current while the records have too few replicas, until ctx ends.
+func (w *Watch) Room(ctx context.Context) {
+	for bus.SleepToBeat(ctx, roomCheck) {
+		b, cluster := w.Store.Opened(), w.Conn.NATS().ConnectedClusterName()
+		if b == nil || cluster == "" || !b.LacksReplicas() {
+			continue
+		}
+		var count int64
+		w.Conn.survey(ctx, func(nc *nats.Conn) {
+			if w.Conn.holdsStore(nc) && nc.ConnectedClusterName() == cluster {
+				count++
+			}
+		})
+		w.Store.room.Store(max(count, w.Store.room.Load())) // a server that is down has not left
+		if w.Store.Room() >= replica.Wanted {
+			return
+		}
+		bus.Sleep(ctx, roomRecount)
+	}
+}
+
+// Room returns how many servers could hold a replica, or 0 if nobody has counted them.
+func (s *Store) Room() int { return int(s.room.Load()) }

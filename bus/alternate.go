@@ -27,6 +27,7 @@ type alternates struct {
 	dialing sync.Mutex   // locked while dialAlternates runs
 
 	askedAt atomic.Pointer[time.Time] // the last call of Conn.Alternate
+	found   atomic.Bool               // there has been one
 }
 
 func (a *alternates) list() []*nats.Conn {
@@ -89,6 +90,9 @@ func (c *Conn) firstAlternate() *nats.Conn {
 	c.dialInBackground()
 	return nil
 }
+
+// HadAlternate reports whether the addresses have ever led to a second server.
+func (c *Conn) HadAlternate() bool { return c.alternates.found.Load() }
 
 // AlternateFailed tells Alternate to prefer another server, because a request through this connection had no success.
 func (c *Conn) AlternateFailed(nc *nats.Conn) {
@@ -179,6 +183,7 @@ func (a *alternates) add(nc *nats.Conn, old int) (added bool) {
 	a.edit(func(all []*nats.Conn) []*nats.Conn {
 		sameServer := func(other *nats.Conn) bool { return other.ConnectedServerId() == nc.ConnectedServerId() }
 		if added = len(all) < alternatesMax && !slices.ContainsFunc(all, sameServer); added {
+			a.found.Store(true)
 			return slices.Insert(all, max(len(all)-old, 0), nc)
 		}
 		return all

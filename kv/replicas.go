@@ -48,6 +48,7 @@ func (s *Store) observe(info *jetstream.StreamInfo) Quorum {
 	if c.LeaderSince != nil {
 		q.Led = info.TimeStamp.Sub(*c.LeaderSince)
 	}
+	s.replicas.Store(int64(info.Config.Replicas))
 	heard := 1
 	var peers []replica.Peer
 	for _, p := range c.Replicas {
@@ -72,7 +73,8 @@ func (s *Store) LacksReplicas() bool { return s.replicas.Load() < replica.Wanted
 // Leaf nodes and gateways count as one server, because they need long to give up a silent link.
 func (s *Store) Redundant() bool {
 	nc := s.records.nc
-	return s.replicas.Load() >= 3 && len(nc.Servers()) > 1 && s.cluster.Load() == nc.ConnectedClusterName()
+	hasOther := len(nc.Servers()) > 1 || s.opts.HadAlternate != nil && s.opts.HadAlternate() // a load balancer has one address
+	return s.replicas.Load() >= 3 && hasOther && s.cluster.Load() == nc.ConnectedClusterName()
 }
 
 // firstCopyMax is how long after the creation of a stream AwaitCopies waits for its copies.

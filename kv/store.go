@@ -67,6 +67,7 @@ type Options struct {
 	Warn            func(what, hint string) // called for settings that work, but should be changed
 	Alternate       func() *nats.Conn       // returns a connection to another server, or nil; see policy.Write.Alt
 	AlternateFailed func(*nats.Conn)        // may be nil; called if a request through such a connection has failed
+	HadAlternate    func() bool             // may be nil; reports whether Alternate has ever had a connection
 	Current         func() bool             // reports whether this node's own server knows the newest list of streams
 }
 

@@ -71,6 +71,8 @@ type watch struct {
 	seq      policy.Revision
 	keys     map[string]policy.Revision // the last revision of every key
 	renewals renewals
+
+	redundant bool // the result of Store.Redundant before the snapshot
 }
 
 func (w *watch) run(ctx context.Context) error {
@@ -121,7 +123,7 @@ func (w *watch) load(ctx context.Context) error {
 		w.identity = identityOf(snap.created, r.ID)
 		w.store.floor.Store(uint64(max(r.Floor, w.store.EpochFloor()))) // a rollback may bring a lower one
 	}
-	w.renewals = renewals{}
+	w.renewals, w.redundant = renewals{}, w.store.Redundant()
 	w.store.handovers.Clear()
 	for key := range w.store.listed.Range {
 		if snap.newest[key.(string)].Seq == 0 {
@@ -279,10 +281,9 @@ func (w *watch) askLeader(ctx context.Context, seq policy.Revision, keys int) (p
 		return 0, err
 	}
 	w.store.observe(info)
-	replicas := int64(info.Config.Replicas)
 	switch {
-	case w.store.opts.Unsynced && w.store.replicas.Swap(replicas) != replicas: // only a snapshot asks Redundant again
-		return 0, errors.New("the number of replicas has changed")
+	case w.store.opts.Unsynced && w.store.Redundant() != w.redundant: // only a snapshot tells the node
+		return 0, errors.New("the replicas or the known servers have changed")
 	case !info.Created.Equal(w.created):
 		return 0, errors.New("the bucket has another creation time, so it may have been replaced")
 	case policy.Revision(info.State.LastSeq) < seq:

@@ -4,6 +4,7 @@ package replica
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 )
@@ -86,11 +87,10 @@ func (old peer) after(now time.Time, led time.Duration, p Peer) peer {
 
 // Faults returns the faults of the latest report, sorted by server.
 func (w *Watch) Faults() (faults []Fault) {
-	for server, p := range w.peers {
-		if p.state != "" {
-			faults = append(faults, Fault{server, p.state})
+	for _, server := range slices.Sorted(maps.Keys(w.peers)) {
+		if state := w.peers[server].state; state != "" {
+			faults = append(faults, Fault{server, state})
 		}
 	}
-	slices.SortFunc(faults, func(a, b Fault) int { return cmp.Compare(a.Server, b.Server) })
 	return faults
 }

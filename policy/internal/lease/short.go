@@ -56,7 +56,7 @@ const (
 	fewNodes   obstacle = "a short lease needs three nodes in the lists of the apps"
 	noVoter    obstacle = "only voters can have a short lease, because other nodes need seconds to leave a lost server"
 	newVoter   obstacle = "a new voter uses the server of another voter until you restart it"
-	oneServer  obstacle = "a short lease needs three NATS servers that hold the records, and no leaf node or single address before them"
+	oneServer  obstacle = "a short lease needs three NATS servers that hold the records, and a way to two of them without a leaf node"
 	olderNodes obstacle = "other nodes run an older version, or their files set no short lease"
 )
 

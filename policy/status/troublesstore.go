@@ -36,11 +36,10 @@ func (f *finder) replicas() {
 		f.add(t)
 	}
 	if q.Servers < replica.Wanted && q.Room >= replica.Wanted {
-		const edit = "nats stream edit %s --replicas 3 --force"
 		f.add(trouble.Trouble{
 			Kind:   trouble.FewReplicas,
 			Text:   fmt.Sprintf("bucket regent_%s has too few replicas (%d, led by %s), although the servers could hold three: if that server goes down, all apps stop", f.Cluster, q.Servers, q.Leader),
-			Advice: fmt.Sprintf("With a login of the nodes' account, run: "+edit+" && "+edit, "KV_regent_"+f.Cluster, "regent_"+f.Cluster+"_events"),
+			Advice: fmt.Sprintf("With a login of the nodes' account, run: nats kv edit regent_%[1]s --replicas 3 && nats stream edit regent_%[1]s_events --replicas 3 --force", f.Cluster),
 		})
 	}
 }

@@ -64,6 +64,7 @@ var folders = []folder{
 	{"manager/internal/keys", "knows who may log in", []string{"policy/...", "internal/relay", "bus/...", "kv", "embedded", "manager/run/...", "manager/internal/datadir", "manager/internal/link"}},
 	{"manager/internal/voter", "runs the server of a voter, repairs its copy, and changes the voters", []string{"policy/...", "bus/...", "kv", "embedded", "manager/agent", "manager/internal/turns", "manager/internal/datadir", "manager/internal/roster", "manager/internal/link", "manager/internal/keys"}},
 	{"manager/internal/carrier", "finds the neighbours again when a link is back", nil},
+	{"manager/internal/expiring", "reads when logins and certificates end", []string{"policy/...", "bus", "bus/cred"}},
 	{"manager/internal/cutoff", "finds out whether frozen apps could harm their successors", []string{"policy/...", "manager/internal/halfopen"}},
 	{"manager/internal/floatingip", "holds the addresses that move with an app", []string{"policy", "policy/config", "manager/run/...", "manager/internal/lacks"}},
 	{"manager/internal/mount", "holds the disks that move with an app", []string{"policy/...", "manager/run/...", "manager/internal/leaseclock", "manager/internal/lacks"}},

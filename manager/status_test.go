@@ -13,8 +13,10 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/testkit/bubble"
+	"github.com/regent/regent/manager/internal/keys"
 	"github.com/regent/regent/manager/internal/link"
 	"github.com/regent/regent/manager/internal/voter"
+	"github.com/regent/regent/policy/access"
 )
 
 func httpNode(t *testing.T, addr string, log io.Writer) *Node {
@@ -83,7 +85,7 @@ func TestStatusWaitsForTheFirstStepOfTheStateMachine(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		n := nodeWith(t, threeNodes)
 		n.reporter.roster.Store(n.newRoster("", nil))
-		n.reporter.connected(nil, new(link.Store), &voter.Seat{Server: &n.server, Clock: clock{}})
+		n.reporter.connected(nil, new(link.Store), &voter.Seat{Server: &n.server, Clock: clock{}}, &keys.Logins{Servers: func() access.Servers { return access.Servers{} }})
 		answer := make(chan ClusterStatus, 1)
 		go func() { answer <- n.reporter.status(t.Context()) }()
 		synctest.Wait() // the request waits now

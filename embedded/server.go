@@ -142,6 +142,7 @@ func (s *Server) start(ctx context.Context) error {
 		return err
 	}
 	s.background.Go(func() { s.watchPeers(ctx, timing) })
+	s.background.Go(func() { s.redialVoters(ctx) })
 	s.background.Go(func() { s.hastenTruncations(ctx) })
 	return nil
 }

@@ -161,24 +161,27 @@ func TestVotersRestartInEveryStateOfDNS(t *testing.T) {
 	}
 }
 
-// As after the replacement of containers: b gets the address of c, while the name of c still leads there.
-func TestVoterGetsTheAddressOfAnother(t *testing.T) {
+// As after the replacement of containers: b and c swap their addresses, and each finds itself under the other's name.
+func TestVotersSwapTheirAddresses(t *testing.T) {
 	t.Parallel()
 	n := newNetwork(t)
 	n.dns.Store(&dnsState{names: lan})
-	h := n.machine("")
-	h.Write("c.yaml", dnsConfig)
-	nodes := []*rig.Process{bootOn(h, "a", "--new-cluster"), bootOn(h, "b", "--new-cluster"), bootOn(h, "c", "--new-cluster")}
-	awaitVoters(h, "10.77.0.1:4222", 3)
-	wait.For(t, "all copies are complete", func() bool { return strings.Count(h.Run("voters").Out, " complete") == 3 })
+	a, b, c := n.machine(""), n.machine(""), n.machine("")
+	var nodes []*rig.Process
+	for host, h := range map[string]*rig.Host{"a": a, "b": b, "c": c} {
+		h.Write("c.yaml", dnsConfig)
+		nodes = append(nodes, bootOn(h, host, "--new-cluster"))
+	}
+	awaitVoters(a, "10.77.0.1:4222", 3)
+	wait.For(t, "all copies are complete", func() bool { return strings.Count(a.Run("voters").Out, " complete") == 3 })
 	for _, p := range nodes {
 		p.Terminate()
 	}
 	n.dns.Store(&dnsState{names: map[string]string{"a.lan": lan["a.lan"], "b.lan": lan["c.lan"]}})
-	bootOn(h, "b").Says("another node has the address of a voter")
-	n.dns.Store(&dnsState{names: map[string]string{"a.lan": lan["a.lan"], "b.lan": lan["c.lan"], "c.lan": lan["b.lan"]}})
-	bootOn(h, "c")
-	awaitVoters(h, "10.77.0.3:4222", 2)
+	bootOn(b, "b").Says("another node has the address of a voter")
+	n.dns.Store(&dnsState{names: map[string]string{"a.lan": lan["a.lan"], "c.lan": lan["b.lan"]}})
+	bootOn(c, "c") // it remembers the old address of b, so only b can open the route
+	awaitVoters(b, "10.77.0.3:4222", 2)
 }
 
 func TestFirstBootWaitsForItsNames(t *testing.T) {

@@ -44,6 +44,12 @@ func AcceptRoute(ns *server.Server, conn net.Conn) {
 	createRoute(ns, conn, nil, server.Implicit, 0, "")
 }
 
+// OpenRoute hands ns a connection that was dialed to another server. It returns after the TLS handshake.
+// The account is "" for the shared route. The server does not dial again if this route fails.
+func OpenRoute(ns *server.Server, conn net.Conn, addr, account string) {
+	createRoute(ns, conn, &url.URL{Scheme: "nats-route", Host: addr}, server.Implicit, 0, account)
+}
+
 // Resolver looks up the hosts of routes.
 type Resolver interface {
 	LookupHost(ctx context.Context, host string) ([]string, error)

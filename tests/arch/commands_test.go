@@ -13,6 +13,7 @@ import (
 var ranBy = map[string]string{
 	"README.md":                   ".ci/run; nginx by TestReadmeExample in tests/install; regent run by TestDocumentedLines in tests/run; go install by TestGoInstallCanWork",
 	"docs/apps.md":                "TestGuides in tests/integration, which also runs the opening of most other guides",
+	"docs/keepalived.md":          "TestKeepalivedGuide in tests/install",
 	"docs/jobs.md":                "TestGuides in tests/integration",
 	"docs/production.md":          "TestProductionChecklist in tests/install",
 	"docs/unattended.md":          "TestUnattendedInstall in tests/install",

@@ -1,6 +1,7 @@
 package arch
 
 import (
+	"go/ast"
 	"path"
 	"regexp"
 	"strings"
@@ -16,6 +17,53 @@ func TestREADMELeadsToEveryPage(t *testing.T) {
 		return nil
 	}); err != nil {
 		t.Fatal(err)
+	}
+}
+
+// An operator never needs docs/dev. Only the row for developers in the README's table leads there.
+func TestManualSendsNobodyToTheDevelopersPages(t *testing.T) {
+	pages := 0
+	if err := walk(".md", func(name string, src []byte) error {
+		if path.Dir(name) == "docs/dev" || name == "CONTRIBUTING.md" {
+			return nil
+		}
+		pages++
+		for line := range strings.Lines(string(src)) {
+			if leadsToDev(name, line) && (name != "README.md" || !strings.HasPrefix(line, "| developers |")) {
+				t.Errorf("%s leads to docs/dev; move what an operator needs to a guide, or to docs/limits.md:\n%s", name, line)
+			}
+		}
+		return nil
+	}); err != nil {
+		t.Fatal(err)
+	}
+	if pages < 30 || !leadsToDev("docs/apps.md", "[more](dev/semantics.md#start)") {
+		t.Errorf("read %d pages, or missed a link: the test looks for the wrong thing", pages)
+	}
+}
+
+func leadsToDev(page, line string) bool {
+	for _, m := range link.FindAllStringSubmatch(line, -1) {
+		target := path.Join(path.Dir(page), m[1])
+		if strings.HasPrefix(target+"/", "docs/dev/") {
+			return true
+		}
+	}
+	return strings.Contains(line, "docs/dev")
+}
+
+// The same holds for the program's messages and help texts.
+func TestProgramSendsNobodyToTheDevelopersPages(t *testing.T) {
+	for _, f := range loaded(t).files {
+		if f.test || strings.HasPrefix(f.pkg, "tests/") {
+			continue
+		}
+		ast.Inspect(f.ast, func(n ast.Node) bool {
+			if text, ok := n.(*ast.BasicLit); ok && leadsToDev("docs/commands.md", text.Value) {
+				t.Errorf("%s: %s", f.path, text.Value)
+			}
+			return true
+		})
 	}
 }
 

@@ -101,6 +101,9 @@ type Options struct {
 	// NATS names an external NATS and the login for it. Without a login, the node uses a key that is
 	// derived from the cookie. If NATS is zero, the key nats counts. Without both, the voters run NATS servers inside.
 	NATS Access
+	// NATSFor replaces NATS in a program that merges its own flags with the key nats. The node calls it at its
+	// start, and for each file of "regent apply". If the result has no server, the voters run NATS servers inside.
+	NATSFor func(*Config) (Access, error)
 
 	DataDir       string // default: DefaultDataDir
 	Listen        string // address for clients; default: the node's client address in the port map
@@ -191,10 +194,13 @@ func (o *Options) complete() (err error) {
 	if err := o.forwardDeprecated(); err != nil {
 		return err
 	}
-	if o.NATS == (Access{}) && o.Config.NATS.Server != "" {
-		if o.NATS, err = accessOf(o.Config.NATS); err != nil {
-			return err
-		}
+	if o.NATSFor != nil {
+		o.NATS, err = o.NATSFor(o.Config)
+	} else if o.NATS == (Access{}) && o.Config.NATS.Server != "" {
+		o.NATS, err = accessOf(o.Config.NATS)
+	}
+	if err != nil {
+		return err
 	}
 	if o.NATS.Server == "" && !o.Hidden {
 		o.Config = o.Config.WithOwnJobs(node.Name(o.Name))

@@ -125,7 +125,7 @@ func (h requestHandler) do(ctx context.Context, r service.Request, who access.Ca
 		return h.node.reloader.Serve(ctx, r.Plan)
 	case service.VerbFile:
 		reply, err := r.AnswerDelivery(h.node.Name(), h.node.cookies.Authority.Get(), func(step delivery.Request) delivery.Answer {
-			return h.node.reloader.Receive(step, CheckSpecs)
+			return h.node.reloader.Receive(ctx, step)
 		})
 		if err != nil {
 			h.onForbidden()

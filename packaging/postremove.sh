@@ -2,4 +2,6 @@
 # Only dpkg passes "purge". The cookie and the data stay.
 set -e
 [ "$1" = purge ] || exit 0
-rm -f "$DPKG_ROOT/etc/regent/cluster.yaml" "$DPKG_ROOT/etc/regent/cluster.yaml.previous"
+for suffix in "" .applied .previous .edited; do
+	rm -f "$DPKG_ROOT/etc/regent/cluster.yaml$suffix"
+done

@@ -13,6 +13,7 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/internal/policy/delivery"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/config"
@@ -24,8 +25,9 @@ import (
 
 type applyFlags struct {
 	target
-	yes, dryRun bool
-	result      applyResult
+	yes, dryRun  bool
+	allowUntried bool
+	result       applyResult
 }
 
 // applyResult is the output of "apply --json".
@@ -37,6 +39,7 @@ type applyResult struct {
 	Down      []node.Name `json:"down"`
 	Effects   []string    `json:"effects"`
 	Notes     []string    `json:"notes"`
+	Warnings  []string    `json:"warnings"`
 }
 
 func newApply() *cobra.Command {
@@ -46,8 +49,8 @@ func newApply() *cobra.Command {
 		Annotations: changes(access.Admin),
 		Short:       "Give the cluster a changed configuration file",
 		Long: `Lets each node check FILE on its machine, shows what will stop, restart and start, asks,
-installs FILE on all machines, and applies it. If one node refuses, no file changes. The old file
-stays beside the new one, as cluster.yaml.previous.
+installs FILE on all machines, and applies it. A node refuses a file with which it could not boot,
+and then no file changes. The file that was applied before stays as cluster.yaml.previous.
 That needs the cookie, and "remote_apply: true" in the present file of each node.
 
 Without FILE, the command applies the files that you have copied to the machines yourself.
@@ -71,7 +74,7 @@ of an app need a restart of the nodes. Exit code 2: a file has an error.`,
 			if wantsJSON(cmd) {
 				cmd.SetOut(cmd.ErrOrStderr())
 			}
-			f.result = applyResult{Schema: status.Schema, Installed: []node.Name{}, Down: []node.Name{}, Effects: []string{}, Notes: []string{}}
+			f.result = applyResult{Schema: status.Schema, Installed: []node.Name{}, Down: []node.Name{}, Effects: []string{}, Notes: []string{}, Warnings: []string{}}
 			if len(args) > 0 {
 				err = f.applyFile(args[0])
 			} else {
@@ -85,6 +88,7 @@ of an app need a restart of the nodes. Exit code 2: a file has an error.`,
 	}
 	cmd.Flags().BoolVarP(&f.yes, "yes", "y", false, "don't ask")
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "only show what would happen")
+	cmd.Flags().BoolVar(&f.allowUntried, delivery.UntriedFlag, false, "install FILE although a planned change can't be tried yet, such as a future address")
 	cmd.Flags().Bool("json", false, "print JSON that says whether anything has changed; all other text goes to standard error")
 	f.bind(cmd)
 	return cmd
@@ -95,6 +99,7 @@ func (f *applyFlags) apply(ctx context.Context, c *client) error {
 	if err != nil {
 		return err
 	}
+	f.showWarnings(f.localWarnings())
 	reloads := c.planReloads(ctx, answeringNodes(doc))
 	if err := showReloads(f.command, reloads, nodePlan.textForApply); err != nil {
 		return err

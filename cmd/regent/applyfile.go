@@ -129,10 +129,13 @@ func (f *applyFlags) deliverAndApply(ctx context.Context, c *client, k *courier)
 // propose lets the nodes check the file, and makes the plan.
 func (f *applyFlags) propose(ctx context.Context, c *client, k *courier, nodes []node.Name, show bool) (p proposal, _ error) {
 	checks := async.Map(nodes, func(n node.Name) checkedNode {
-		a, err := k.send(ctx, n, delivery.Request{Step: delivery.Check, File: k.file})
+		a, err := k.send(ctx, n, delivery.Request{Step: delivery.Check, Judges: true, File: k.file})
 		return checkedNode{a, n, err}
 	})
 	if err := k.refusals(checks); err != nil {
+		return p, err
+	}
+	if err := refuseUntried(checks); err != nil && !f.allowUntried {
 		return p, err
 	}
 	doc, err := f.statusWithQuorum(ctx, c)
@@ -142,7 +145,6 @@ func (f *applyFlags) propose(ctx context.Context, c *client, k *courier, nodes [
 		return p, failure("apply", "%w", errOtherNodes).withHint("run the command again")
 	}
 	var reloads []nodePlan
-	var warnings []string
 	var closing, replaced []node.Name
 	for _, n := range checks {
 		reload := nodePlan{node: n.name, detailed: true}
@@ -150,8 +152,8 @@ func (f *applyFlags) propose(ctx context.Context, c *client, k *courier, nodes [
 			reload.ReloadReply = service.ReloadReply{Plan: k.id, Changes: n.Changes, Files: n.Files, Hashes: n.InUse}
 		}
 		reload.Cookie = n.Cookie
-		reloads, warnings = append(reloads, reload), append(warnings, n.Notes...)
-		if n.Path != "" && n.Present != delivery.Sum(k.file) {
+		reloads = append(reloads, reload)
+		if n.Lacks(k.file) {
 			p.replaced, replaced = append(p.replaced, n), append(replaced, n.name)
 		}
 		if n.Closes {
@@ -159,8 +161,9 @@ func (f *applyFlags) propose(ctx context.Context, c *client, k *courier, nodes [
 		}
 	}
 	if show {
-		for _, w := range slices.Compact(slices.Sorted(slices.Values(warnings))) {
-			warnf(f.command, "%s", k.named(w))
+		f.showWarnings(k.warnings(checks))
+		if len(replaced) > 0 {
+			_ = printf(f.command, "checked %s on %s\n", oneLine(k.name), status.Join(nodes, ", ")) // the plan reports a broken output
 		}
 		if err := showReloads(f.command, reloads, nodePlan.textForApply); err != nil {
 			return p, err
@@ -329,6 +332,9 @@ func (k *courier) install(ctx context.Context, nodes []checkedNode, result *appl
 	for _, n := range nodes {
 		result.Changed, result.Installed = true, append(result.Installed, n.name)
 		_ = printf(k.command, "%s has the new file; the old one is %s%s\n", n.name, oneLine(n.Path), delivery.BackupSuffix)
+		if n.Applied != "" && n.Present != n.Applied && n.Present != delivery.Sum(k.file) {
+			warnf(k.command, "the file of %s had an edit that nobody has applied. It is now %s%s", n.name, oneLine(n.Path), delivery.EditedSuffix)
+		}
 	}
 	return nil
 }

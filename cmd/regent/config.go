@@ -137,7 +137,9 @@ func checkConfigs(files []string, merge, external bool, now time.Time) *configCh
 		}
 		c.checkSingleFile(file, cfg)
 		c.addJobs(cfg, now)
-		c.warnAboutJobs(file, cfg, now.In(time.Local))
+		for _, w := range jobWarnings(file, cfg, now.In(time.Local)) {
+			c.add(file, true, w)
+		}
 		c.compareOwn(files, loaded, file, cfg)
 		c.Rules, loaded[file] = cfg.Rules, cfg
 		if cfg.RulesGiven {

@@ -8,6 +8,7 @@ import (
 	_ "time/tzdata" // a container may have no files of time zones
 
 	"github.com/regent/regent/internal/calendar"
+	"github.com/regent/regent/internal/policy/filechange"
 	"github.com/regent/regent/manager/run/osproc"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
@@ -41,35 +42,9 @@ func (c *configCheck) addJobs(cfg *config.Config, now time.Time) {
 	}
 }
 
-// warnAboutJobs compares the jobs with this machine. now is in the machine's zone.
-func (c *configCheck) warnAboutJobs(file string, cfg *config.Config, now time.Time) {
-	for _, a := range cfg.Apps {
-		if !a.Schedule.IsSet() {
-			continue
-		}
-		if cfg.LacksZone(a.Name) && !isUTC(now) {
-			c.add(file, true, config.Diagnostic{
-				Message: fmt.Sprintf("%s has no zone, so its times are UTC, but this machine is in another zone", a.Name),
-				Hint:    fmt.Sprintf("for the times that cron would use, write the machine's zone, as in schedule: {cron: %q, zone: Europe/Berlin}. To keep UTC, write zone: UTC", a.Schedule.Cron),
-			})
-		}
-		if a.Unit == "" || a.RestartGiven {
-			continue
-		}
-		if setting := (osproc.Command{Unit: a.Unit}).UnitRestart(); setting != "" {
-			c.add(file, true, config.Diagnostic{
-				Message: fmt.Sprintf("%s has Restart=%s, which has no effect while it is the job %s", a.Unit, setting, a.Name),
-				Hint:    "to try a failed run again, give the job restart: {max: 3, backoff: 1m}. Otherwise write restart: {max: 0}",
-			})
-		}
-	}
-}
-
-// isUTC reports whether the zone of a time is the same as UTC, in winter and in summer.
-func isUTC(now time.Time) bool {
-	_, offset := now.Zone()
-	_, later := now.AddDate(0, 6, 0).Zone()
-	return offset == 0 && later == 0
+// jobWarnings compares the jobs with this machine. now is in the machine's zone.
+func jobWarnings(file string, cfg *config.Config, now time.Time) []config.Diagnostic {
+	return filechange.JobWarnings(file, cfg, now, func(unit string) string { return osproc.Command{Unit: unit}.UnitRestart() })
 }
 
 // parseNow reads the flag --now. It needs an offset, because the jobs and the machine may all have different zones.

@@ -72,15 +72,11 @@ func (f *nodeFlags) reloadOnHangup(ctx context.Context, n *manager.Node, hangups
 
 // rereader returns the function for Options.ReadConfig, or nil if a file is a pipe, which can be read only once.
 func (f *nodeFlags) rereader(hosts map[string]string) func() (*config.Config, error) {
-	isSpecial := func(path string) bool {
-		info, err := os.Stat(path)
-		return err == nil && !info.Mode().IsRegular()
-	}
-	if slices.ContainsFunc(f.config, isSpecial) {
+	if slices.ContainsFunc(f.config, isSpecialFile) {
 		return nil
 	}
 	read := func(path string) ([]byte, error) {
-		if isSpecial(path) {
+		if isSpecialFile(path) {
 			return nil, fmt.Errorf("%s is not a regular file", path)
 		}
 		return manager.ReadConfigFile(path)
@@ -92,4 +88,9 @@ func (f *nodeFlags) rereader(hosts map[string]string) func() (*config.Config, er
 		}
 		return c, err
 	}
+}
+
+func isSpecialFile(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && !info.Mode().IsRegular()
 }

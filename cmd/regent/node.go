@@ -156,7 +156,9 @@ func (f *nodeFlags) run(cmd *cobra.Command) error {
 	} else if err != nil {
 		return &ExitError{Code: exitUsage, What: "configuration", Err: err}
 	}
-	f.login = f.login.withFile(f.Config.NATS)
+	flags := f.login
+	f.NATSFor = func(c *config.Config) (manager.Access, error) { return new(flags.withFile(c.NATS)).forNode() }
+	f.login = flags.withFile(f.Config.NATS)
 	if f.NATS, err = f.login.forNode(); err != nil {
 		return usage("node", "%w", err)
 	}

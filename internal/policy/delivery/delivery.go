@@ -7,8 +7,6 @@ package delivery
 import (
 	"crypto/sha256"
 	"fmt"
-	"slices"
-	"strings"
 
 	"github.com/regent/regent/policy/config"
 )
@@ -32,6 +30,7 @@ type Request struct {
 	Ticket  string `json:"ticket,omitempty"`
 	Command string `json:"command,omitempty"` // a random name of this run of the command
 	Base    string `json:"base,omitempty"`    // Install: the Present of the check
+	Judges  bool   `json:"judges,omitempty"`  // Check: the command reads Answer.Boot; one of version 0.4.0 does not
 	File    []byte `json:"-"`                 // Check, Install and Undo
 }
 
@@ -45,6 +44,8 @@ type Answer struct {
 	// The result of a check. Path is empty if the node has no file to replace.
 	Path    string          `json:"path,omitempty"`
 	Present string          `json:"present,omitempty"` // the Sum of the file at Path
+	Applied string          `json:"applied,omitempty"` // the Sum of the file that was applied last; empty: unknown
+	Boot    *Trial          `json:"boot,omitempty"`    // nil: the node has tried no boot
 	Closes  bool            `json:"closes,omitempty"`  // with the new file, the node accepts no further one
 	Errors  []string        `json:"errors,omitempty"`
 	Notes   []string        `json:"notes,omitempty"` // warnings about the file
@@ -54,22 +55,21 @@ type Answer struct {
 	InUse   config.Settings `json:"in_use,omitempty"`
 }
 
-// BackupSuffix makes the name of the old file.
-const BackupSuffix = ".previous"
+// Lacks reports whether the node must install a file. A file that was edited in place still needs its backup.
+func (a Answer) Lacks(file []byte) bool {
+	sum := Sum(file)
+	return a.Path != "" && (a.Present != sum || a.Applied != "" && a.Applied != sum)
+}
+
+// These suffixes make the names of the copies beside a file.
+const (
+	AppliedSuffix = ".applied"  // the file that was applied last
+	BackupSuffix  = ".previous" // the one before
+	EditedSuffix  = ".edited"   // an edit that was replaced before anybody applied it
+)
 
 // Sum identifies the content of a file.
 func Sum(file []byte) string { return fmt.Sprintf("%x", sha256.Sum256(file)) }
-
-// MayChangeStore reports whether a node could find another store with the next key "nats". After its restart, it would then start the apps that
-// the other nodes still run. A node that has its external NATS from flags keeps it.
-func MayChangeStore(used, next config.NATS, external bool) bool {
-	if used.Server == "" {
-		return next.Server != "" && !external
-	}
-	urls := strings.Split(used.Server, ",")
-	sharesServer := slices.ContainsFunc(strings.Split(next.Server, ","), func(url string) bool { return slices.Contains(urls, url) })
-	return !sharesServer || used.Creds != next.Creds || used.NKey != next.NKey || used.Cert != next.Cert || used.Domain != next.Domain
-}
 
 // Target returns the file that a new one replaces: the one that has "remote_apply: true". sums has the present files of the node.
 // A node that has the new file already needs no such key, because nothing changes there. So a command can always be repeated.

@@ -3,24 +3,7 @@ package delivery
 import (
 	"strconv"
 	"testing"
-
-	"github.com/regent/regent/policy/config"
 )
-
-func TestWhichKeysMayChangeTheStore(t *testing.T) {
-	none, used := config.NATS{}, config.NATS{Server: "a,b"}
-	for _, c := range []struct {
-		used, next     config.NATS
-		external, want bool
-	}{
-		{none, none, false, false}, {none, used, false, true}, {none, used, true, false}, {used, none, true, true},
-		{used, config.NATS{Server: "b,c", CA: "/ca"}, true, false}, {used, config.NATS{Server: "c"}, true, true}, {used, config.NATS{Server: "a,b", Creds: "/other"}, true, true},
-	} {
-		if MayChangeStore(c.used, c.next, c.external) != c.want {
-			t.Errorf("%+v", c)
-		}
-	}
-}
 
 func TestATicketIsValidOnce(t *testing.T) {
 	var d Desk

@@ -38,6 +38,16 @@ func (d Definitions) All() []config.App {
 	return all
 }
 
+// Refusal returns why an app can never run here. The node does not boot then.
+func (d Definitions) Refusal() error {
+	for _, app := range d.Config.Apps {
+		if err := workload.Of(d.of(app, "")).Refusal(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // Configs describes all apps for the state machine.
 func (d Definitions) Configs() (all []machine.AppConfig) {
 	for _, a := range d.All() {

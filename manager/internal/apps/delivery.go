@@ -5,18 +5,20 @@ package apps
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/internal/policy/delivery"
+	"github.com/regent/regent/internal/policy/filechange"
+	"github.com/regent/regent/manager/run/osproc"
 	"github.com/regent/regent/manager/run/samehost"
-	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/config"
 )
@@ -29,6 +31,7 @@ type reception struct {
 	// writing is locked while the file changes. Another command can take the node meanwhile, but its check waits.
 	writing  sync.Mutex
 	replaced replacement
+	filing   sync.Mutex // locked while the copies beside the file change, which a boot and a reload do too
 
 	delivered atomic.Bool // the next apply is that of a file which all nodes get
 }
@@ -38,12 +41,11 @@ type replacement struct {
 	configFile
 	tenure   int // of the command that has installed it
 	old, new []byte
-	backup   []byte // the one before old; nil: none
+	sides    sideFiles // before the install
 }
 
-// Receive carries out one step. The caller has made sure that it comes from somebody with the cookie. checkSpecs() returns why
-// the cluster could not store the lists of a file.
-func (r *Reloader) Receive(step delivery.Request, checkSpecs func([]policy.Spec) error) (a delivery.Answer) {
+// Receive carries out one step. The caller has made sure that it comes from somebody with the cookie.
+func (r *Reloader) Receive(ctx context.Context, step delivery.Request) (a delivery.Answer) {
 	a, done := r.reception.admit(step)
 	if done {
 		return a
@@ -56,7 +58,7 @@ func (r *Reloader) Receive(step delivery.Request, checkSpecs func([]policy.Spec)
 	}
 	switch step.Step {
 	case delivery.Check:
-		return r.check(step.File, checkSpecs)
+		return r.check(ctx, step)
 	case delivery.Install:
 		r.reception.delivered.Store(true)
 		return r.install(step, tenure)
@@ -141,6 +143,9 @@ func (r *Reloader) read(file []byte) (o offer) {
 	}
 	o.open, o.name, o.old, o.new = present.RemoteApply, name, contents[name], file
 	o.answer = delivery.Answer{Path: o.path, Present: sums[name]}
+	if last := o.readSide(delivery.AppliedSuffix); last != nil {
+		o.answer.Applied = delivery.Sum(last)
+	}
 	o.next, err = present.LoadAgain(func(other string) ([]byte, error) {
 		if other == name {
 			return file, nil
@@ -153,13 +158,17 @@ func (r *Reloader) read(file []byte) (o offer) {
 		return refuse("let the node's user own the file, and write to its directory", "the node can't replace %s: %v", o.path, err)
 	} else {
 		o.answer.Closes = present.RemoteApply && !o.next.RemoteApply
-		for _, w := range o.next.Warnings {
-			if o.open {
-				o.answer.Notes = append(o.answer.Notes, aboutFile(w, name)...)
-			}
-		}
 	}
 	return o
+}
+
+// warnings returns those of "regent config check" on this machine.
+func (o offer) warnings() (texts []string) {
+	jobs := filechange.JobWarnings(o.name, o.next, time.Now(), func(unit string) string { return osproc.Command{Unit: unit}.UnitRestart() })
+	for _, w := range slices.Concat(o.next.Warnings, jobs) {
+		texts = append(texts, aboutFile(w, o.name)...)
+	}
+	return texts
 }
 
 func (p replacement) tryIfNew() error {
@@ -181,18 +190,26 @@ func aboutFile(err error, name string) []string {
 }
 
 // check says what a reload would do with the file. Unlike show(), it leaves no plan that somebody could confirm.
-func (r *Reloader) check(file []byte, checkSpecs func([]policy.Spec) error) delivery.Answer {
-	o := r.consider(file)
+func (r *Reloader) check(ctx context.Context, step delivery.Request) delivery.Answer {
+	o := r.consider(step.File)
 	a, c, keys := o.answer, o.next, r.Roster.Keys.Get()
 	if a.Cookie = keys.Fingerprint(); c == nil {
 		return a
 	}
 	plan, err := r.Plan(c)
-	if err = cmp.Or(err, checkSpecs(c.Specs), r.checkBoot(c)); err != nil {
+	var trial delivery.Trial
+	if err == nil {
+		trial, err = r.TryBoot(ctx, c)
+	}
+	if err = cmp.Or(err, trial.Refusal(step.Judges)); err != nil {
 		if a.Errors, _ = config.DescribeErrors(err); o.open {
 			a.Errors = aboutFile(err, o.name)
 		}
 		return a
+	}
+	a.Boot = &trial
+	if o.open {
+		a.Notes = o.warnings()
 	}
 	for i := range plan.Changes {
 		if !o.open { // such a node tells no more than at a reload
@@ -204,43 +221,22 @@ func (r *Reloader) check(file []byte, checkSpecs func([]policy.Spec) error) deli
 	return a
 }
 
-// checkBoot finds what a reload ignores, and what would go wrong at the node's next start.
-func (r *Reloader) checkBoot(c *config.Config) error {
-	used, n := r.Agent.Config().NATS, c.NATS
-	if delivery.MayChangeStore(used, n, r.External) {
-		return errors.New("the key nats may name another store, where a restarted node would found a second cluster. For such a change, stop all nodes, and copy the file yourself")
-	}
-	if n != used && n.Server != "" {
-		a, err := cred.Access{Creds: n.Creds, NKey: n.NKey, CA: n.CA, Cert: n.Cert, Key: n.Key}.WithDir()
-		if err == nil {
-			_, err = a.At(n.Server).Checked()
-		}
-		return err
-	}
-	if r.External || c.ClientOnly(r.Roster.Self) {
-		return nil
-	}
-	_, err := c.PortMap(r.Roster.Self, nil)
-	return err
-}
-
 func (r *Reloader) install(step delivery.Request, tenure int) delivery.Answer {
 	o := r.consider(step.File)
+	inPlace := bytes.Equal(o.old, o.new) // another node may share the file, or the user has edited it
 	switch {
 	case o.next == nil:
 		return delivery.Answer{Refusal: cmp.Or(o.answer.Refusal, "its files have changed since the check"), Hint: o.answer.Hint}
-	case bytes.Equal(o.old, o.new): // another node may share the file
+	case inPlace && !o.answer.Lacks(step.File):
 		return delivery.Answer{}
-	case o.answer.Present != step.Base:
+	case !inPlace && o.answer.Present != step.Base:
 		return delivery.Answer{Refusal: "somebody has changed " + o.path + " since the check", Hint: "run the command again"}
 	}
-	o.tenure = tenure
-	o.backup, _ = readRegular(o.path + delivery.BackupSuffix) // there may be none
+	r.reception.filing.Lock()
+	o.tenure, o.sides = tenure, o.readSides()
 	r.reception.replaced = o.replacement
-	err := o.put(delivery.BackupSuffix, o.old)
-	if err == nil {
-		err = o.put("", o.new)
-	}
+	err := o.replace()
+	r.reception.filing.Unlock()
 	return r.noteWrite(err, "installed a new configuration file")
 }
 
@@ -253,15 +249,18 @@ func (r *Reloader) undo(step delivery.Request, tenure int) delivery.Answer {
 		}
 		return delivery.Answer{}
 	}
+	r.reception.filing.Lock()
+	defer r.reception.filing.Unlock()
 	now, err := readRegular(p.path)
 	switch {
+	case bytes.Equal(p.old, p.new): // only the copies have changed
 	case err == nil && bytes.Equal(now, p.new):
 		err = p.put("", p.old)
 	case err == nil && !bytes.Equal(now, p.old):
 		err = errors.New("somebody has changed " + p.path + " meanwhile")
 	}
-	if err == nil && p.backup != nil {
-		err = p.put(delivery.BackupSuffix, p.backup)
+	if err == nil {
+		err = p.restoreSides(p.sides)
 	}
 	return r.noteWrite(err, "put the earlier configuration file back")
 }

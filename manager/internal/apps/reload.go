@@ -20,6 +20,7 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/policy/delivery"
 	"github.com/regent/regent/internal/policy/filechange"
 	"github.com/regent/regent/internal/policy/missed"
 	"github.com/regent/regent/manager/agent"
@@ -46,6 +47,8 @@ type ReloadSettings struct {
 	ReadConfig func() (*config.Config, error) // may be nil
 	Agent      *agent.Agent
 	Roster     *roster.Roster
+	Booted     *config.Config // as the files had it at the boot
+	TryBoot    func(context.Context, *config.Config) (delivery.Trial, error)
 
 	Hidden, External bool
 	AppliesItself    bool // see machine.FilesRead
@@ -197,6 +200,7 @@ func (r *Reloader) reload(ctx context.Context, c, from *config.Config, everywher
 	}
 	changes, await, err := r.apply(ctx, c, from, everywhere)
 	if err == nil {
+		r.noteInUse(c)
 		err = await()
 	}
 	return changes, err
@@ -347,6 +351,7 @@ func stampOf(c *config.Config, cookie string) (stamp string) {
 // WatchFiles keeps the state machine informed about the files on disk, and about the units that they leave stopped, until ctx ends.
 func (r *Reloader) WatchFiles(ctx context.Context) {
 	go r.watchUnits(ctx)
+	go r.noteBoot(ctx)
 	r.mu.Lock()
 	r.tell(r.describe(nil, nil)) // the node must know its hashes before it asks for an app, and the files may be slow
 	r.mu.Unlock()

@@ -45,10 +45,10 @@ type Dirs struct {
 func OpenDirs(defs Definitions, dataDir string) (*Dirs, error) {
 	files := filepath.Join(dataDir, "starts")
 	a := &Dirs{data: dataDir, files: files, otherFiles: files}
+	if err := defs.Refusal(); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrConfig, err)
+	}
 	for _, app := range defs.Config.Apps {
-		if err := workload.Of(defs.of(app, "")).Refusal(); err != nil {
-			return nil, fmt.Errorf("%w: %w", ErrConfig, err)
-		}
 		if app.Limits != (policy.Limits{}) {
 			samehost.MakeRoomForLimits(app.Limits)
 		}

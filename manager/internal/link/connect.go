@@ -62,14 +62,7 @@ func Connect(ctx context.Context, a cred.Access, cluster string, r *roster.Roste
 		}
 	}
 	var err error
-	c.Conn, err = bus.Dial(ctx, a, o)
-	if errors.Is(err, bus.ErrRefused) && a.UsesCookieKey() { // the servers may want no login at all
-		o.Keyless, c.Opts.Keyless = true, true
-		if !errors.Is(err, nats.ErrNkeysNotSupported) {
-			o.RefusedFor = 0 // the first Dial has waited long enough
-		}
-		c.Conn, err = bus.Dial(ctx, a, o)
-	}
+	c.Conn, c.Opts.Keyless, err = dial(ctx, a, o)
 	if err != nil {
 		return nil, err
 	}
@@ -80,7 +73,7 @@ func Connect(ctx context.Context, a cred.Access, cluster string, r *roster.Roste
 		}
 		c.followExternal()
 	}
-	if o.Keyless {
+	if c.Opts.Keyless {
 		log.Warn("no credentials are sent to the external NATS: anybody who reaches that server can act as a node",
 			"hint", "give the cluster its own accounts, and move its records there. See docs/nats.md, One external server")
 	}
@@ -88,6 +81,20 @@ func Connect(ctx context.Context, a cred.Access, cluster string, r *roster.Roste
 		log.Warn("the NATS server has no TLS: "+bus.ClearTextRisk, "server", addr, "hint", bus.ClearTextHint)
 	}
 	return c, nil
+}
+
+// dial logs in without the cookie's key if the servers refuse that key, because they may want no login at all.
+func dial(ctx context.Context, a cred.Access, o bus.Options) (_ *bus.Conn, keyless bool, _ error) {
+	conn, err := bus.Dial(ctx, a, o)
+	if !errors.Is(err, bus.ErrRefused) || !a.UsesCookieKey() {
+		return conn, false, err
+	}
+	o.Keyless = true
+	if !errors.Is(err, nats.ErrNkeysNotSupported) {
+		o.RefusedFor = 0 // the first Dial has waited long enough
+	}
+	conn, err = bus.Dial(ctx, a, o)
+	return conn, true, err
 }
 
 // vitalPermission matches the permission errors that keep a node from working: any denied subscription,

@@ -13,6 +13,9 @@ func Main(Connect) {}
 
 func openWatchdog(Options) (*os.File, error) { return nil, ErrNone }
 
+// TryWatchdog fails on this system.
+func TryWatchdog(path, held string) error { return ErrNone }
+
 func startProcess(*feeder) (*os.Process, samehost.Group, *os.File, error) {
 	return nil, samehost.Group{}, nil, ErrNone
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -26,18 +27,70 @@ func openWatchdog(o Options) (*os.File, error) {
 		return nil, fmt.Errorf("process %d of %s is left from before the restart of this node, and survives SIGKILL. Reboot this machine", left[0].Survivor(), left[0].App)
 	}
 	path := o.Node.Watchdog
+	settings, err := findWatchdog(path)
+	switch {
+	case err != nil:
+		return nil, err
+	case settings != "":
+		return openDevice(path)
+	}
+	o.Log.Warn("the watchdog is not a device: this is a dry run, and nothing will reset this machine", "watchdog", path)
+	return os.OpenFile(path, os.O_RDWR|os.O_APPEND|unix.O_NONBLOCK, 0)
+}
+
+var errNoWatchdog = errors.New("this is not a watchdog device")
+
+// findWatchdog checks a watchdog without opening it. It returns the device's directory in /sys, or "" for the file of a dry run.
+func findWatchdog(path string) (settings string, _ error) {
 	var stat unix.Stat_t
 	if err := unix.Stat(path, &stat); err != nil {
-		return nil, fmt.Errorf("%w. If this machine has no watchdog, run: modprobe softdog", err)
+		return "", fmt.Errorf("%w. If this machine has no watchdog, run: modprobe softdog", err)
 	}
 	switch kind := stat.Mode & unix.S_IFMT; {
-	case kind == unix.S_IFCHR:
-		return openDevice(path, uint64(stat.Rdev))
 	case kind == unix.S_IFIFO, kind == unix.S_IFREG && hasOnlyFeeds(path):
-		o.Log.Warn("the watchdog is not a device: this is a dry run, and nothing will reset this machine", "watchdog", path)
-		return os.OpenFile(path, os.O_RDWR|os.O_APPEND|unix.O_NONBLOCK, 0)
+		return "", nil
+	case kind != unix.S_IFCHR:
+		return "", errNoWatchdog
 	}
-	return nil, errors.New("this is not a watchdog device")
+	number := uint64(stat.Rdev)
+	settings = fmt.Sprintf("/sys/dev/char/%d:%d", unix.Major(number), unix.Minor(number))
+	if number == unix.Mkdev(10, 130) { // /dev/watchdog is a second name of the first watchdog
+		settings = "/sys/class/watchdog/watchdog0"
+	}
+	if text, _ := os.ReadFile(settings + "/nowayout"); string(text) == "1\n" {
+		return "", errors.New("it can't be turned off, so every stop of the node would reset the machine. Load its driver with nowayout=0")
+	}
+	return settings, nil
+}
+
+// TryWatchdog returns why a node could not boot with a watchdog. It does not open the device, because that would turn it on.
+// held is the watchdog that the node has now, if any.
+func TryWatchdog(path, held string) error {
+	settings, err := findWatchdog(path)
+	if err != nil || path == held {
+		return err
+	}
+	if unix.Access(path, unix.W_OK) != nil {
+		return errWatchdogDenied(path)
+	}
+	if settings == "" {
+		return nil
+	}
+	if class, _ := os.Readlink(settings + "/subsystem"); filepath.Base(class) != "watchdog" {
+		return errNoWatchdog
+	}
+	if state, _ := os.ReadFile(settings + "/state"); string(state) == "active\n" && held == "" {
+		return errWatchdogBusy(path)
+	}
+	return nil
+}
+
+func errWatchdogBusy(path string) error {
+	return fmt.Errorf("another program uses it, such as systemd or another node. Run: fuser -v %s", path)
+}
+
+func errWatchdogDenied(path string) error {
+	return fmt.Errorf("permission denied. Run as root: chown %d %s", os.Geteuid(), path)
 }
 
 // hasOnlyFeeds reports whether a file begins only with the characters that a feeder writes. A dry run
@@ -53,14 +106,7 @@ func hasOnlyFeeds(path string) bool {
 	return strings.Trim(string(start[:n]), feed+magicClose) == ""
 }
 
-func openDevice(path string, number uint64) (*os.File, error) {
-	settings := fmt.Sprintf("/sys/dev/char/%d:%d", unix.Major(number), unix.Minor(number))
-	if number == unix.Mkdev(10, 130) { // /dev/watchdog is a second name of the first watchdog
-		settings = "/sys/class/watchdog/watchdog0"
-	}
-	if text, _ := os.ReadFile(settings + "/nowayout"); string(text) == "1\n" {
-		return nil, errors.New("it can't be turned off, so every stop of the node would reset the machine. Load its driver with nowayout=0")
-	}
+func openDevice(path string) (*os.File, error) {
 	device, err := os.OpenFile(path, os.O_WRONLY, 0)
 	for begin := time.Now(); errors.Is(err, unix.EBUSY) && time.Since(begin) < startMax; { // the previous warden may still have the device open
 		time.Sleep(20 * time.Millisecond)
@@ -68,9 +114,9 @@ func openDevice(path string, number uint64) (*os.File, error) {
 	}
 	switch {
 	case errors.Is(err, unix.EBUSY):
-		return nil, fmt.Errorf("another program uses it, such as systemd or another node. Run: fuser -v %s", path)
+		return nil, errWatchdogBusy(path)
 	case errors.Is(err, fs.ErrPermission):
-		return nil, fmt.Errorf("permission denied. Run as root: chown %d %s", os.Geteuid(), path)
+		return nil, errWatchdogDenied(path)
 	case err != nil:
 		return nil, err
 	}

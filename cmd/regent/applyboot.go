@@ -1,0 +1,117 @@
+package main
+
+// This file shows what the nodes say about their next boot, and the warnings about the file.
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/regent/regent/cmd/regent/nodefile"
+	"github.com/regent/regent/internal/policy/delivery"
+	"github.com/regent/regent/manager"
+	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
+)
+
+// untried returns, for each node, what it could not try. An address of a voter that only waits for that voter's restart counts as tried.
+func untried(checks []checkedNode) [][]string {
+	var coming []delivery.Listener
+	for _, n := range checks {
+		if n.Boot != nil {
+			coming = append(coming, n.Boot.Listeners...)
+		}
+	}
+	causes := make([][]string, len(checks))
+	for i, n := range checks {
+		if n.Boot != nil {
+			causes[i] = n.Boot.Causes(true, coming)
+		} else if keys := delivery.UntriedByOlder(n.Changes); len(keys) > 0 {
+			causes[i] = []string{"an older regent can't try a change of " + strings.Join(keys, ", ")}
+		}
+	}
+	return causes
+}
+
+// refuseUntried names the nodes that have the same doubts together.
+func refuseUntried(checks []checkedNode) error {
+	var nodes []node.Name
+	var errs []error
+	for i, causes := range untried(checks) {
+		if len(causes) > 0 {
+			err := failure("apply on "+string(checks[i].name), "the next boot may fail: %s", strings.Join(causes, "; ")).
+				withHint("fix the file. If the change is planned and can't be tried yet, add --" + delivery.UntriedFlag)
+			nodes, errs = append(nodes, checks[i].name), append(errs, err)
+		}
+	}
+	mergeEqualErrors(nodes, errs)
+	return changedNothing(joinErrors(errs))
+}
+
+// warnings returns each warning once. One that only some nodes have names these nodes.
+func (k *courier) warnings(checks []checkedNode) (lines []string) {
+	var texts []string
+	nodesWith := map[string][]node.Name{}
+	for i, doubts := range untried(checks) {
+		n := checks[i]
+		own := slices.Clone(n.Notes)
+		for _, cause := range doubts {
+			own = append(own, "the next boot may fail: "+cause)
+		}
+		for _, text := range own {
+			text = k.named(text)
+			if nodesWith[text] == nil {
+				texts = append(texts, text)
+			}
+			nodesWith[text] = append(nodesWith[text], n.name)
+		}
+	}
+	for _, text := range texts {
+		if nodes := slices.Compact(nodesWith[text]); len(nodes) < len(checks) {
+			text = "on " + status.Join(nodes, ", ") + ": " + text
+		}
+		lines = append(lines, text)
+	}
+	if slices.ContainsFunc(checks, func(n checkedNode) bool { return n.Boot == nil }) { // an older node does not look at its jobs
+		lines = append(lines, slices.DeleteFunc(k.localJobWarnings(), func(text string) bool { return nodesWith[text] != nil })...)
+	}
+	return lines
+}
+
+func (k *courier) localJobWarnings() (lines []string) {
+	c, err := config.Load(func(string) ([]byte, error) { return k.file, nil }, k.name)
+	if err != nil { // the file may need the other files of the nodes
+		return nil
+	}
+	return describeWarnings(jobWarnings(k.name, c, time.Now()))
+}
+
+func describeWarnings(warnings []config.Diagnostic) (lines []string) {
+	for _, w := range warnings {
+		_, messages := config.DescribeErrors(w)
+		lines = append(lines, messages...)
+	}
+	return lines
+}
+
+// localWarnings returns the warnings about the files of a node on this machine. Other nodes keep theirs, because they may quote secrets.
+func (f *applyFlags) localWarnings() []string {
+	files, _ := nodefile.Find(f.cluster, f.cookie.absolutePath()) // without a node here, there is nothing to read
+	i := slices.IndexFunc(files, func(n nodefile.File) bool { return n.Cluster == f.cluster && len(n.Config) > 0 })
+	if i < 0 || slices.ContainsFunc(files[i].Config, isSpecialFile) {
+		return nil
+	}
+	c, err := manager.LoadConfig(files[i].Config...)
+	if err != nil { // the node reports that
+		return nil
+	}
+	return describeWarnings(slices.Concat(c.Warnings, jobWarnings(files[i].Config[0], c, time.Now())))
+}
+
+func (f *applyFlags) showWarnings(lines []string) {
+	f.result.Warnings = append([]string{}, lines...)
+	for _, line := range lines {
+		warnf(f.command, "%s", line)
+	}
+}

@@ -1,0 +1,114 @@
+package main
+
+import (
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/regent/regent/internal/policy/delivery"
+	"github.com/regent/regent/policy/config"
+)
+
+// allHadBefore checks the backups of the nodes.
+func (s *story) allHadBefore(text string) {
+	s.t.Helper()
+	for name, n := range s.Nodes {
+		if got := s.read(n.File + delivery.BackupSuffix); got != text {
+			s.t.Fatalf("the backup of %s has:\n%s\nwant:\n%s", name, got, text)
+		}
+	}
+}
+
+func TestBackupIsTheFileThatWasAppliedBefore(t *testing.T) {
+	tell(t, remoteWeb, func(s *story) {
+		own := s.Nodes["n1@h"].File
+		first := s.read(own)
+		version := func(v string) string { return strings.Replace(first, "nodes: all", "nodes: all, env: {V: "+v+"}", 1) }
+		restart := func() {
+			s.Nodes["n1@h"].Stop()
+			s.Boot("n1@h")
+			time.Sleep(20 * time.Second)
+		}
+
+		s.does("apply --yes "+s.write(own, version("2")), 0)
+		s.allHadBefore(first)
+		s.does("apply --yes "+own, 0, "nothing to apply")
+		s.does("apply --yes "+s.write(own, version("2")+"watchdog: /no/such/device\n"), 2, "nothing was changed")
+		s.allHadBefore(first)
+
+		s.does("apply --dry-run "+s.write(own, version("3")), 0)
+		s.allHadBefore(first)
+		restart()
+		s.does("apply --yes "+own, 0)
+		s.allHadBefore(version("2"))
+		restart()
+		s.allHadBefore(version("2"))
+
+		s.does("apply --yes "+own+delivery.BackupSuffix, 0)
+		s.allHave(version("2"))
+		s.allHadBefore(version("3"))
+
+		for _, n := range s.Nodes {
+			s.write(n.File, version("4"))
+		}
+		s.does("apply --yes", 0)
+		s.allHadBefore(version("2"))
+
+		s.write(own, version("forgotten"))
+		s.does("apply --yes "+s.write(own+".new", version("5")), 0, "an edit that nobody has applied")
+		s.allHadBefore(version("4"))
+		if got := s.read(own + delivery.EditedSuffix); got != version("forgotten") {
+			s.t.Errorf("the edit is lost: %s", got)
+		}
+
+		s.does("apply --yes "+s.write(own, version("5")+"# only a comment\n"), 0)
+		s.allHadBefore(version("5"))
+	})
+}
+
+func TestUntriedChangeNeedsTheFlag(t *testing.T) {
+	tell(t, remoteWeb, func(s *story) {
+		old, file := s.read(s.Nodes["n1@h"].File), s.drafts("sync: {", "sync: {mandatory: [n4@h], ")
+		s.does("apply --dry-run "+file, 1, "n4@h", "--allow-untried")
+		s.does("apply --yes --json "+file, 1, "--allow-untried", "nothing was changed", `"changed":false`)
+		s.does("apply --yes --allow-untried "+s.drafts("apps:", "watchdog: /no/such/device\napps:"), 2, "a watchdog needs")
+		if a := s.delivers("n1@h", delivery.Request{Step: delivery.Check, File: []byte(s.read(file))}); len(a.Errors) == 0 {
+			s.t.Errorf("a command of version 0.4.0 would install the file: %+v", a)
+		}
+		s.allHave(old)
+		if _, err := os.Stat(s.Nodes["n1@h"].File + delivery.BackupSuffix); err == nil {
+			s.t.Error("a refused file has made a backup")
+		}
+		s.does("apply --yes --json --allow-untried "+file, 0, `"warnings":["the next boot may fail: sync.mandatory has n4@h`)
+		s.allHave(s.read(file))
+	})
+}
+
+func TestApplyPrintsWarningsOnceAndALineForEachStep(t *testing.T) {
+	tell(t, remoteWeb, func(s *story) {
+		file := s.drafts("apps:\n  web: {nodes: all", "permissions: {nobody: false}\napps:\n  web: {nodes: [n2@h]")
+		const warning = "the permission has no effect"
+		s.does("config check "+file, 0, warning)
+		out := s.does("apply --yes "+file, 0, "checked "+file+" on n1@h, n2@h, n3@h\n", "n3@h has the new file", "the cluster has the new lists", "web has moved to n2@h\n")
+		if strings.Count(out, warning) != 1 {
+			s.t.Errorf("the warning is not there once:\n%s", out)
+		}
+	})
+}
+
+func TestOlderNodeNeedsTheFlagOnlyForKeysThatItCanNotTry(t *testing.T) {
+	older := func(key string, effect config.Effect) []checkedNode {
+		return []checkedNode{{name: "n1@h", Answer: delivery.Answer{Changes: []config.Change{{Key: key, Effect: effect}}}}}
+	}
+	for _, key := range []string{"hosts", "apps.web.command"} {
+		if err := refuseUntried(older(key, config.Changed)); err != nil {
+			t.Errorf("%s: %v", key, err)
+		}
+	}
+	for _, key := range []string{"hosts", "nats", "watchdog", "sync"} {
+		if refuseUntried(older(key, config.NotApplied)) == nil {
+			t.Errorf("%s needs no flag", key)
+		}
+	}
+}

@@ -62,13 +62,13 @@ var withVoters = []wrongValue{
 
 // withOneVoter is tried on a single voter, so that nobody dials the address.
 var withOneVoter = []wrongValue{
-	{"hosts", "hosts: {lxw: 192.0.2.1}", untried, "does not have the address 192.0.2.1"},
-	{"hosts", "hosts: {lxw: 224.0.0.1}", refused, "no other machine can reach"},
-	{"permissions", "permissions: {nothing: false}", boots, ""},
+	{"hosts.HOST", "hosts: {lxw: 192.0.2.1}", untried, "does not have the address 192.0.2.1"},
+	{"hosts.HOST", "hosts: {lxw: 224.0.0.1}", refused, "no other machine can reach"},
+	{"permissions.APP", "permissions: {nothing: false}", boots, ""},
 	{"net_ticktime", "net_ticktime: 1", boots, ""},
 	{"replace_voter_after", "replace_voter_after: 1s", boots, ""},
 	{"allow_exec", "allow_exec: true", boots, ""},
-	{"application_env", "application_env: {nothing: {key: 1}}", boots, ""},
+	{"application_env.APP.KEY", "application_env: {nothing: {key: 1}}", boots, ""},
 	{"cookies.NODE.file", "cookies: {far@lxw: {file: /no/such/cookie, server: 'tls://127.0.0.1:$FREE'}}", boots, ""},
 	{"cookies.NODE.server", "cookies: {far@lxw: {file: $DIR/cookie, server: 'tls://127.0.0.1:$TAKEN'}}", boots, ""},
 	{"cookies.NODE.cluster", "cookies: {far@lxw: {file: $DIR/cookie, server: 'tls://127.0.0.1:$FREE', cluster: none}}", boots, ""},

@@ -65,7 +65,7 @@ var withOneVoter = []wrongValue{
 	{"hosts.HOST", "hosts: {lxw: 192.0.2.1}", untried, "does not have the address 192.0.2.1"},
 	{"hosts.HOST", "hosts: {lxw: 224.0.0.1}", refused, "no other machine can reach"},
 	{"permissions.APP", "permissions: {nothing: false}", boots, ""},
-	{"net_ticktime", "net_ticktime: 1", boots, ""},
+	{"net_ticktime", "net_ticktime: 1s", boots, ""},
 	{"replace_voter_after", "replace_voter_after: 1s", boots, ""},
 	{"allow_exec", "allow_exec: true", boots, ""},
 	{"application_env.APP.KEY", "application_env: {nothing: {key: 1}}", boots, ""},
@@ -188,6 +188,7 @@ func (g *trialGround) try(base string, cases []wrongValue) {
 }
 
 func TestApplyRefusesWhatVotersCouldNotBoot(t *testing.T) {
+	rig.Slow(t)
 	g := newTrialGround(t, "node1@lxw", "node2@lxw", "node3@lxw")
 	var entries []string
 	for i, name := range g.names {

@@ -28,6 +28,8 @@ func (a *Authority) Stanza(apiPrefix string, system bool) string {
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
 	nodes, jsAPI := ExternalAccount(a.cluster, ""), cmp.Or(apiPrefix, defaultAPI)
 	line("# cluster %s, cookie fingerprint %s", a.cluster, a.fingerprint)
+	line("# WARNING: if the servers have no accounts yet, these lines hide all streams and buckets in the default account, and lock its clients out.")
+	line("# In that case, first read \"If your servers already have streams\" in docs/nats.md.")
 	line("# Does the configuration have a block \"accounts\" already? Then copy these accounts into that block.")
 	line("# Also add this line to the block \"jetstream\", and restart the server. Without it, a power failure can lose records:")
 	line("#   sync_interval: always")

@@ -10,10 +10,14 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/nats-io/nats.go/jetstream"
+
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/cmd/regent/doctor"
 	"github.com/regent/regent/cmd/regent/nodefile"
 	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/status"
 )
 
 // withFile returns the flags with the settings of a file where they have none. A context replaces all settings of the file.
@@ -63,7 +67,7 @@ func (s *setup) checkServers(ctx context.Context, cookie []byte) (waits bool, _ 
 	try.cookie.Value, try.quiet = strings.TrimRight(string(cookie), "\r\n"), true
 	c, err := try.dial(ctx, forFullAccess)
 	if e, failed := errors.AsType[*ExitError](err); failed && errors.Is(err, bus.ErrRefused) && !a.HasLogin() && !cred.ForeignCertificate(err) {
-		e.Hint = hintAccounts + ". Then run this command again"
+		e.Hint = hintAccounts + ". Then run this command again. If the servers have streams but no accounts, first read the warning at the top of the accounts"
 		return false, errors.Join(e, s.printAccounts(try.cookie))
 	} else if err != nil {
 		return false, err
@@ -71,6 +75,8 @@ func (s *setup) checkServers(ctx context.Context, cookie []byte) (waits bool, _ 
 	defer c.close()
 	if a.HasLogin() {
 		fmt.Fprintln(s.command.ErrOrStderr(), natsNeeds)
+	} else if others := s.streamsInDefaultAccount(ctx, c); len(others) > 0 {
+		s.warn("the nodes share the default account with other clients, which can control the cluster", "don't just add accounts: they hide the streams "+status.JoinFirst(others, 3, ", ")+". "+seeExistingStreams)
 	} else if !c.usesCookieKey {
 		s.warn("the servers ask for no login, so anybody who reaches them can act as a node", "to see the accounts that they should have, run: "+s.line("cookie", "creds", "--stanza"))
 	}
@@ -89,9 +95,51 @@ func (s *setup) printAccounts(cookie cookieSource) error {
 }
 
 // askForAccounts ends the first "regent init".
-func (s *setup) askForAccounts(file string) error {
+func (s *setup) askForAccounts(ctx context.Context, file string) error {
 	err := s.printAccounts(s.cookie)
-	fmt.Fprintf(s.command.ErrOrStderr(), "%s has the cookie and the configuration of %s. The node does not run yet.\n%s\nNext, %s. The accounts have no secret. Then run again:\n  %sregent init %s%s\n",
-		s.dir, s.self, natsNeeds, hintAccounts, s.sudo, shellWords([]string{file}), s.dirFlag)
+	next := "Next, " + hintAccounts + ". The accounts have no secret. Then run again:"
+	if others := s.probeDefaultAccount(ctx); len(others) > 0 {
+		next = fmt.Sprintf("DON'T ADD THESE ACCOUNTS: they would hide the streams in the servers' default account: %s.\n%s.\nTo use the default account, in which all clients can control the cluster, leave the accounts out and run again:",
+			status.JoinFirst(others, 3, ", "), seeExistingStreams)
+	}
+	fmt.Fprintf(s.command.ErrOrStderr(), "%s has the cookie and the configuration of %s. The node does not run yet.\n%s\n%s\n  %sregent init %s%s\n",
+		s.dir, s.self, natsNeeds, next, s.sudo, shellWords([]string{file}), s.dirFlag)
 	return err
+}
+
+const (
+	defaultAccount     = "$G"
+	seeExistingStreams = `See "If your servers already have streams" in docs/nats.md`
+)
+
+// probeDefaultAccount finds nothing if the servers don't run yet, or ask for a login.
+func (s *setup) probeDefaultAccount(ctx context.Context) []string {
+	try := s.target
+	try.quiet = true
+	c, err := try.dial(ctx, forFullAccess)
+	if err != nil {
+		return nil
+	}
+	defer c.close()
+	return s.streamsInDefaultAccount(ctx, c)
+}
+
+// streamsInDefaultAccount returns the streams of other clients, if the connection is in the default account.
+// A server turns JetStream off for that account as soon as it has another one.
+func (s *setup) streamsInDefaultAccount(ctx context.Context, c *client) (names []string) {
+	if doctor.AccountOf(ctx, c.nc).ID != defaultAccount {
+		return nil
+	}
+	js, err := jetstream.New(c.nc)
+	if err != nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, reachMax)
+	defer cancel()
+	for name := range js.StreamNames(ctx).Name() {
+		if name != "KV_regent_"+s.cluster && name != "regent_"+s.cluster+"_events" {
+			names = append(names, name)
+		}
+	}
+	return names
 }

@@ -180,7 +180,7 @@ func (s *setup) install(source string, i invitation) error {
 	if _, err := s.cookie.Load(); err != nil { // for "regent init", this makes the cookie
 		return err
 	} else if waitsForServers {
-		return s.askForAccounts(source)
+		return s.askForAccounts(ctx, source)
 	} else if _ = printf(s.command, "%s has the cookie and the configuration of %s\n", s.dir, s.self); s.systemd {
 		return s.startService(ctx)
 	} else if done, err := s.await(ctx, s.findOwnNode); done { // the user has started the node

@@ -25,7 +25,7 @@ var ranBy = map[string]string{
 	"docs/operations.md":          "TestNight… in tests/external; see TestOperationsCommandsAreRun",
 	"docs/maintenance.md":         "TestNight… and the tests of voters in tests/external; TestTypedCommands in tests/integration; TestInstall in tests/install; tests/upgrade",
 	"docs/monitoring.md":          "TestNotify in tests/external; the service by tests/install",
-	"docs/nats.md":                "TestInstallOnThreeExternalServers in tests/install",
+	"docs/nats.md":                "TestInstallOnThreeExternalServers in tests/install; TestOneServerBecomesThree in tests/external",
 	"docs/erlang.md":              "TestTypedCommands in tests/integration",
 	"docs/embed.md":               "TestBilling and TestHello in tests/examples; TestTalk in tests/integration",
 	"docs/access.md":              "TestRolesTable and TestRevokedLogin in tests/integration",

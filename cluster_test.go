@@ -77,7 +77,7 @@ func newLab(t *testing.T, hosts ...string) *lab {
 }
 
 func (l *lab) cluster(i int, functions ...string) *regent.Cluster {
-	c := &regent.Cluster{Self: l.peers[i], Peers: l.peers, Cookie: l.cookie, Dir: l.dirs[i], Lease: 5 * time.Second}
+	c := &regent.Cluster{Self: l.peers[i], Peers: l.peers, Cookie: l.cookie, Dir: l.dirs[i]}
 	c.Logger = slog.New(slog.NewTextHandler(l.t.Output(), nil))
 	for _, name := range functions {
 		_ = c.Go(name, func(ctx context.Context, _ regent.Start) error { // Run returns the error

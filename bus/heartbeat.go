@@ -175,7 +175,7 @@ func sanitizeFiles(in *policy.Files) *policy.Files {
 	if in == nil {
 		return nil
 	}
-	f := &policy.Files{State: labelOrEmpty(in.State, idMax), OtherSpec: in.OtherSpec, NewSpec: in.NewSpec, Unapplied: in.Unapplied, Cookie: labelOrEmpty(in.Cookie, idMax)}
+	f := &policy.Files{State: labelOrEmpty(in.State, idMax), OtherSpec: in.OtherSpec, NewSpec: in.NewSpec, Unapplied: in.Unapplied, Unread: in.Unread, Cookie: labelOrEmpty(in.Cookie, idMax)}
 	if len(in.Hashes) > 0 && len(in.Hashes) <= hashesMax {
 		f.Hashes = maps.Clone(in.Hashes)
 		maps.DeleteFunc(f.Hashes, func(key, hash string) bool {

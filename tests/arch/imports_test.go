@@ -77,7 +77,7 @@ var folders = []folder{
 	{"manager", "runs a node: joins all of the above", []string{"policy/...", "internal/relay", "bus/...", "kv", "embedded", "manager/...", "internal/resolve"}},
 	{"manager/managertest", "runs a cluster inside the tests of users", []string{"policy/...", "bus/cred", "manager/...", "internal/resolve"}},
 	{".", "is the front door for Go programs: wraps manager", []string{"policy/...", "bus/cred", "manager"}},
-	{"cmd/regent/...", "faces people", []string{"policy/...", "bus/...", "kv", "embedded", "manager/...", "examples/classic", "internal/resolve", "internal/virtualtime"}},
+	{"cmd/regent/...", "faces people", []string{"policy/...", "bus/...", "kv", "embedded", "manager/...", "internal/resolve", "internal/virtualtime"}},
 	{"packaging", "makes the packages", nil},
 }
 
@@ -228,15 +228,14 @@ func TestPolicyTestsNeedNoNATS(t *testing.T) {
 	}
 }
 
-// A row of the folders table may import only earlier rows. The one exception is
-// examples/classic, which the demo embeds.
+// A row of the folders table may import only earlier rows.
 func TestFoldersMayImportOnlyLowerLayers(t *testing.T) {
 	for i, f := range folders {
 		for _, may := range f.may {
 			above := slices.ContainsFunc(folders[:i], func(o folder) bool {
 				return matches(o.path, strings.TrimSuffix(may, "/...")) || matches(may, strings.TrimSuffix(o.path, "/..."))
 			})
-			if !above && may != "examples/classic" {
+			if !above {
 				t.Errorf("%s may import %s, which does not stand above it", f.path, may)
 			}
 		}

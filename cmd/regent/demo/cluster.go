@@ -1,8 +1,6 @@
 package demo
 
 import (
-	"bytes"
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -16,20 +14,20 @@ import (
 	"strings"
 	"time"
 
-	"github.com/regent/regent/examples/classic"
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/policy/node"
 )
 
 const (
-	node1 = node.Name("node1@lxw")
-	node2 = node.Name("node2@lxw")
-	node3 = node.Name("node3@lxw")
+	node1 = node.Name("node1@localhost")
+	node2 = node.Name("node2@localhost")
+	node3 = node.Name("node3@localhost")
 
-	classicTimeout = 5 * time.Second
-	fastTimeout    = 3 * time.Second // long enough for a node to restart
+	normalTimeout = 5 * time.Second
+	fastTimeout   = 3 * time.Second // long enough for a node to restart
 
-	appLog = "myapp.log"
+	configFile = "cluster.yaml"
+	appLog     = "myapp.log"
 )
 
 var (
@@ -47,7 +45,7 @@ type cluster struct {
 }
 
 func newCluster(executable string, fast bool) (c *cluster, err error) {
-	c = &cluster{executable: executable, timeout: classicTimeout, nodes: map[node.Name]*process{}}
+	c = &cluster{executable: executable, timeout: normalTimeout, nodes: map[node.Name]*process{}}
 	if fast {
 		c.timeout = fastTimeout
 	}
@@ -66,24 +64,28 @@ func newCluster(executable string, fast bool) (c *cluster, err error) {
 
 func (c *cluster) path(name string) string { return filepath.Join(c.dir, name) }
 
-// writeFiles copies the files of examples/classic, and adds a file with the ports and the app's command.
+// config returns the file that all nodes read.
+func (c *cluster) config() string {
+	return fmt.Sprintf(`ports: {client: %d, cluster: %d}
+sync:   # at boot, each node waits for the other two
+  mandatory: [node1@localhost, node2@localhost, node3@localhost]
+  timeout: 60s
+apps:
+  myapp:
+    command: [%q, demo-app, %q]
+    nodes: [node1@localhost, node2@localhost, node3@localhost]   # the best node first
+    failover_timeout: %v   # how long a dead node may take to return
+`, c.firstPort, c.firstPort+len(allNodes), c.executable, c.path(appLog), c.timeout)
+}
+
 func (c *cluster) writeFiles() error {
-	apps := fmt.Appendf(nil, `[{regent,
-  [{ports, [{client, %d}, {cluster, %d}]},
-   {apps, [{myapp, [{command, [%q, "demo-app", %q]}]}]}]}].
-`, c.firstPort, c.firstPort+len(allNodes), c.executable, c.path(appLog))
-	errs := []error{
-		os.WriteFile(c.path("apps.config"), apps, 0o600),
-		os.WriteFile(c.path(appLog), nil, 0o600),
-		os.Mkdir(c.path("run"), 0o700),
+	if err := os.WriteFile(c.path(configFile), []byte(c.config()), 0o600); err != nil {
+		return err
 	}
-	for _, n := range allNodes {
-		name := n.Base() + ".config"
-		text, err := classic.Files.ReadFile(name)
-		text = bytes.Replace(text, []byte("{myapp, 5000,"), fmt.Appendf(nil, "{myapp, %d,", c.timeout.Milliseconds()), 1)
-		errs = append(errs, err, os.WriteFile(c.path(name), text, 0o600))
+	if err := os.WriteFile(c.path(appLog), nil, 0o600); err != nil {
+		return err
 	}
-	return cmp.Or(errs...)
+	return os.Mkdir(c.path("run"), 0o700)
 }
 
 // freePorts returns the first of n free ports in a row. They are below the ports that operating systems
@@ -112,7 +114,7 @@ func (c *cluster) command(ctx context.Context, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, c.executable, args...)
 	cmd.Dir = c.dir
 	cmd.Env = append(slices.DeleteFunc(os.Environ(), userSetting.MatchString),
-		"REGENT_HOSTS=lxw=127.0.0.1",
+		"REGENT_HOSTS=localhost=127.0.0.1",
 		"REGENT_COOKIE_FILE="+c.path("cookie"),
 		"HOME="+c.dir,
 		"TMPDIR="+c.dir,

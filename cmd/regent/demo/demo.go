@@ -1,5 +1,5 @@
-// Package demo runs "regent demo": three real nodes on this machine, with the files of
-// examples/classic. It kills one node and starts it again.
+// Package demo runs "regent demo": three real nodes on this machine, with a file like that of
+// the quickstart. It kills one node and starts it again.
 //
 // The demo checks each step from outside: in the log that the app writes, and in the app's record,
 // which it reads like any NATS client.
@@ -68,14 +68,12 @@ func Run(ctx context.Context, out io.Writer, fast bool) error {
 }
 
 func (d *demo) play() {
-	fmt.Fprintf(d.out, `Three nodes on this machine, in %s, with the files of examples/classic:
-  {distributed, [{myapp, %d, [node1@lxw, {node2@lxw, node3@lxw}]}]}
+	fmt.Fprintf(d.out, `Three nodes run on this machine, in %s. They all read this %s:
+
+%s
 myapp writes into a log when it starts, while it runs, and when it stops.
 The demo checks each statement below against that log, or against the cluster's records in NATS.
-`, d.dir, d.timeout.Milliseconds())
-	if d.timeout != classicTimeout {
-		fmt.Fprintf(d.out, "--fast: the failover timeout is %v here; in examples/classic it is %v.\n", d.timeout, classicTimeout)
-	}
+`, d.dir, configFile, d.config())
 	d.barrier()
 	d.firstStart()
 	d.failover()
@@ -87,15 +85,15 @@ The demo checks each statement below against that log, or against the cluster's 
 }
 
 func (d *demo) barrier() {
-	d.heading("1. The barrier: a node waits for its mandatory nodes")
+	d.heading("1. Boot: the nodes wait for one another")
 	d.startNode(node1)
 	d.connect()
-	d.await(4*time.Second, "node1@lxw waits for node2@lxw and node3@lxw", func() error {
+	d.await(4*time.Second, "node1@localhost waits for node2@localhost and node3@localhost", func() error {
 		doc, err := d.status()
 		waits := slices.Contains(nodesIn(doc, status.NodeSyncing), node1) && slices.Equal(doc.WaitingFor, standbys)
 		return cmp.Or(err, expect(waits, "the node waits for %v", doc.WaitingFor))
 	})
-	d.say("node1@lxw waits for node2@lxw and node3@lxw, as sync_nodes_mandatory says")
+	d.say("node1@localhost waits for node2@localhost and node3@localhost, as the key sync says")
 	d.startNode(node2)
 	d.startNode(node3)
 	d.await(15*time.Second, "all three nodes are up", func() error {
@@ -124,7 +122,7 @@ func (d *demo) failover() {
 		d.pause()
 	}
 	d.say("for %v no node ran the app: its log has no new line, and the demo checked its record %d times", d.timeout, reads)
-	d.awaitStart(10*time.Second, "normal", standbys...) // OTP says "failover" only to apps with start phases
+	d.awaitStart(10*time.Second, "failover", node2)
 	after := d.current.Time.Sub(killed)
 	d.require(after >= d.timeout, "too early: %s started %v after the kill", d.current, after)
 	d.say("%.3f s after the kill the app started: %s", after.Seconds(), d.current)
@@ -139,7 +137,7 @@ func (d *demo) takeover() {
 	d.require(d.current.From == old.Node, "%s started, expected a takeover from %s", d.current, old.Node)
 	d.require(old.stopped, "the app's log has no stop of %s", old)
 	d.say("%s was asked to stop, and stopped", old.Node)
-	d.say("%d ms later node1@lxw started the app: %s", d.current.Time.Sub(old.lastSeen).Milliseconds(), d.current)
+	d.say("%d ms later node1@localhost started the app: %s", d.current.Time.Sub(old.lastSeen).Milliseconds(), d.current)
 	d.say("%s", d.claim)
 }
 
@@ -150,9 +148,9 @@ func (d *demo) shortAbsence() {
 	d.startNode(node1)
 	d.awaitStart(d.timeout+10*time.Second, "normal", node1)
 	after := d.current.Time.Sub(killed)
-	d.require(after < d.timeout, "node1@lxw ran the app again only after %v: this machine is too slow for the demo", after)
+	d.require(after < d.timeout, "node1@localhost ran the app again only after %v: this machine is too slow for the demo", after)
 	d.require(d.claim.Session != oldSession, "the record names the session of the dead node")
-	d.say("%.3f s after the kill node1@lxw runs the app again: %s; new session, higher epoch, no failover", after.Seconds(), d.current)
+	d.say("%.3f s after the kill node1@localhost runs the app again: %s; new session, higher epoch, no failover", after.Seconds(), d.current)
 	d.say("%s", d.claim)
 }
 
@@ -190,10 +188,9 @@ func (d *demo) stopNodes() {
 }
 
 func (d *demo) startNode(n node.Name) {
-	const eval = "application:start(myapp)"
-	args := []string{"erl", "-sname", string(n), "-config", n.Base(), "-config", "apps", "-eval"}
-	d.say("$ regent %s %q", strings.Join(args, " "), eval)
-	d.check(d.start(n, d.command(d.ctx, append(args, eval)...)))
+	args := []string{"node", "--sname", string(n), "--config", configFile, "--start", "myapp"}
+	d.say("$ regent %s", strings.Join(args, " "))
+	d.check(d.start(n, d.command(d.ctx, args...)))
 }
 
 // killOwner kills the node that runs the app, and waits until the app has died too. It returns the

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/examples/classic"
 	"github.com/regent/regent/internal/testkit/wait"
+	"github.com/regent/regent/policy/config"
 )
 
 var zero = time.Date(2026, 1, 2, 15, 4, 5, 0, time.UTC)
@@ -126,19 +126,12 @@ func TestAppExitsWhenItsLogIsDeleted(t *testing.T) {
 	}
 }
 
-func TestDemoUsesExampleFilesAndCleansUp(t *testing.T) {
+func TestDemoIgnoresTheUsersSettingsAndCleansUp(t *testing.T) {
 	t.Setenv("NATS_URL", "nats://elsewhere")
 	t.Setenv("REGENT_COOKIE", "elsewhere")
 	c, err := newCluster("/bin/regent", false)
 	if err != nil {
 		t.Fatal(err)
-	}
-	for _, name := range []string{"node1.config", "node2.config", "node3.config"} {
-		got, err := os.ReadFile(filepath.Join(c.dir, name))
-		want, wantErr := classic.Files.ReadFile(name)
-		if err != nil || wantErr != nil || string(got) != string(want) {
-			t.Errorf("%s is not the example's (%v, %v)", name, err, wantErr)
-		}
 	}
 	for _, kv := range c.command(t.Context()).Env {
 		if strings.Contains(kv, "elsewhere") {
@@ -151,14 +144,27 @@ func TestDemoUsesExampleFilesAndCleansUp(t *testing.T) {
 	}
 }
 
-func TestFastDemoHasShorterFailoverTimeout(t *testing.T) {
-	c, err := newCluster("/bin/regent", true)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.close()
-	text, err := os.ReadFile(filepath.Join(c.dir, "node2.config"))
-	if want := fmt.Sprintf("{myapp, %d,", c.timeout.Milliseconds()); err != nil || !strings.Contains(string(text), want) {
-		t.Errorf("%q is not in %s (%v)", want, text, err)
+func TestShownFileLoadsWithoutWarnings(t *testing.T) {
+	const program = `/my "own" programs, #1/regent`
+	for fast, timeout := range map[bool]string{false: "5s", true: "3s"} {
+		c, err := newCluster(program, fast)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.close()
+		text, err := os.ReadFile(c.path(configFile))
+		if err != nil || string(text) != c.config() || !strings.Contains(string(text), "failover_timeout: "+timeout) {
+			t.Errorf("want the shown file with a timeout of %s, got (%v):\n%s", timeout, err, text)
+		}
+		loaded, err := config.Load(os.ReadFile, c.path(configFile))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if len(loaded.Warnings) > 0 {
+			t.Errorf("warnings: %v", loaded.Warnings)
+		}
+		if got := loaded.Apps[0].Command[0]; got != program {
+			t.Errorf("the app runs %q", got)
+		}
 	}
 }

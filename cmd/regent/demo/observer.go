@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
-	"slices"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -70,16 +69,16 @@ func (d *demo) instances() []instance {
 	return all
 }
 
-// awaitStart waits until exactly one new instance runs on one of the nodes, and the record agrees.
-func (d *demo) awaitStart(timeout time.Duration, startType string, nodes ...node.Name) {
-	expected := fmt.Sprintf("a %s start on %v", startType, nodes)
+// awaitStart waits until exactly one new instance runs on the node, and the record agrees.
+func (d *demo) awaitStart(timeout time.Duration, startType string, on node.Name) {
+	expected := fmt.Sprintf("a %s start on %v", startType, on)
 	d.await(timeout, expected, func() error {
 		started := d.instances()[d.starts:]
 		if len(started) == 0 {
 			return errors.New("the app's log does not show that a new instance has started")
 		}
 		in := started[0]
-		d.require(len(started) == 1 && in.StartType == startType && slices.Contains(nodes, in.Node),
+		d.require(len(started) == 1 && in.StartType == startType && in.Node == on,
 			"expected %s, but the app's log has %v", expected, started)
 		r, err := d.record()
 		d.current, d.claim = in, r
@@ -102,7 +101,7 @@ func (d *demo) connect() {
 		nats.PingInterval(time.Second), nats.MaxPingsOutstanding(2),
 		nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {})) // errors are normal here; the default handler prints them
 	urls := fmt.Sprintf("127.0.0.1:%d,127.0.0.1:%d,127.0.0.1:%d", d.firstPort, d.firstPort+1, d.firstPort+2)
-	d.await(10*time.Second, "node1@lxw has a NATS server", func() error {
+	d.await(10*time.Second, "node1@localhost has a NATS server", func() error {
 		d.nc, err = nats.Connect(urls, opts...)
 		return err
 	})

@@ -11,7 +11,7 @@ import (
 // ranBy maps each documentation page to the test that runs the page's commands.
 // Every page with commands needs an entry.
 var ranBy = map[string]string{
-	"README.md":                   ".ci/run; nginx by TestReadmeExample in tests/install; regent run by TestDocumentedLines in tests/run; go install by TestGoInstallCanWork",
+	"README.md":                   ".ci/run; nginx and the nats CLI by TestReadme… in tests/install; regent run by TestDocumentedLines in tests/run; go install by TestGoInstallCanWork",
 	"docs/apps.md":                "TestGuides in tests/integration, which also runs the opening of most other guides",
 	"docs/keepalived.md":          "TestKeepalivedGuide in tests/install",
 	"docs/jobs.md":                "TestGuides in tests/integration",

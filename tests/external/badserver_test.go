@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -37,7 +38,7 @@ func balance(t *testing.T, servers []*rig.Server, first int) string {
 	})
 }
 
-// The owner is alone on a server whose routes carry nothing any more. The status then names that server.
+// The owner is alone on a server that drops its routes, and refuses new ones. The status then names that server.
 func TestLonelyServerKillsNoApp(t *testing.T) {
 	rig.Slow(t)
 	t.Parallel()
@@ -63,7 +64,8 @@ func TestLonelyServerKillsNoApp(t *testing.T) {
 				return len(d.NodesWhere(func(n status.Node) bool { return n.ShortLeaseMS > 0 && n.LeaseReason == "" })) == 3
 			}, login...)
 
-			servers[0].Reload("name: stock,", `name: stock, permissions {import: {deny: ">"}, export: {deny: ">"}},`)
+			routes := regexp.MustCompile(`routes: \[.*\]`).Find(read(t, servers[0].Conf))
+			servers[0].Reload(string(routes), "routes: [nats://127.0.0.1:"+fmt.Sprint(servers[0].Route)+"], authorization {user: nobody, password: knows}")
 			wait.For(t, "the owner names the lonely server", func() bool {
 				d, err := w.ask(nc, "node1")
 				dead := d.Troubles().Of(trouble.ReplicaDown)

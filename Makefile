@@ -1,7 +1,7 @@
 # The commands for work on regent. .ci/run uses them, too. "make help" lists each target that has a remark after two #.
 
 .DEFAULT_GOAL := build
-.PHONY: help vuln build package packer installation copies compose-5 compose-containerd demo demo-fast test test-packages test-stories system privileged as-user external oldest-server newest-servers screens pictures freeze scripted-night api upgrade upgrade-last long race lint model sim sim-large teeth conformance fuzz bench bench-run bench-units bench-copies bench-quick chaos chaos-short chaos-address chaos-leases chaos-pauses chaos-jobs chaos-run examples soak soak-calm vm night clean
+.PHONY: help vuln build package packer installation copies compose-5 compose-containerd demo demo-fast test test-packages test-stories system privileged as-user external oldest-server newest-servers voter-server screens pictures freeze scripted-night api upgrade upgrade-last long race lint model sim sim-large teeth conformance fuzz bench bench-run bench-units bench-copies bench-quick chaos chaos-short chaos-address chaos-leases chaos-pauses chaos-jobs chaos-run examples soak soak-calm vm night clean
 
 # The version is in cmd/regent/version.go. Go adds the commit. If git refuses to read this
 # directory, that step would fail the build. BUILDVCS then turns it off.
@@ -103,6 +103,15 @@ external-%: bin/nats-%/nats-server
 oldest-server: external-$(NATS_OLDEST) ## the tests with stock NATS servers, on the oldest accepted version
 
 newest-servers: $(NATS_NEWEST:%=external-%) ## the same on the last patch of each minor version
+
+# Tests the voters on another nats-server, with a copy of go.mod. It is run by hand, because that version may need a newer Go.
+voter-server: export GOFLAGS += -modfile=$(CURDIR)/bin/voter-server/go.mod
+voter-server:
+	@test -n '$(NATS)' || { echo 'Name a version: make voter-server NATS=2.15.4'; exit 2; }
+	mkdir -p bin/voter-server && cp go.mod go.sum bin/voter-server
+	go get github.com/nats-io/nats-server/v2/server@v$(NATS)
+	go test -vet=off -count=1 $(TESTFLAGS) ./embedded/... ./kv ./manager/managertest
+	go test -vet=off -count=1 ./tests/integration -run '^TestQuickstart$$'
 
 # Needs npm, and Debian's chromium, tmux and prometheus. A test that fails leaves a screenshot in bin/screenshots.
 SCREENS = go test -tags screens ./tests/external -count=1 -timeout 15m

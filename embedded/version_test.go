@@ -11,15 +11,15 @@ import (
 )
 
 func TestVoterOnAnUnknownServerTouchesNothing(t *testing.T) {
-	defer func(before string) { natsd.Fits = before }(natsd.Fits)
-	natsd.Fits = "2.1.0"
+	defer func(before []string) { natsd.Tested = before }(natsd.Tested)
+	natsd.Tested = []string{"2.1.0"}
 	o := embeddedtest.Options(t, "n1@test")
 	s, err := embedded.Start(t.Context(), o)
 	if err == nil {
 		s.Close()
 		t.Fatal("the voter has started")
 	}
-	if files, _ := os.ReadDir(o.DataDir); len(files) > 0 || !strings.Contains(err.Error(), "go mod edit -replace") {
+	if files, _ := os.ReadDir(o.DataDir); len(files) > 0 || !strings.Contains(err.Error(), "go get github.com/nats-io/nats-server/v2@v2.1.0") {
 		t.Errorf("files %v: %v", files, err)
 	}
 }

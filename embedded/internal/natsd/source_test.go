@@ -58,8 +58,14 @@ func TestTheLinkedServerFits(t *testing.T) {
 }
 
 func TestOtherServersAreRefused(t *testing.T) {
-	pin := "go mod edit -replace " + module + "=" + module + "@v" + Fits
-	for _, version := range []string{"2.15.2", Fits + "0", Fits + "-dev", "2.99.0", "3.0.0", ""} {
+	for _, version := range Tested {
+		if err := check(version, fields); err != nil {
+			t.Error(err)
+		}
+	}
+	newest := Tested[len(Tested)-1]
+	pin := "go get " + module + "@v" + newest
+	for _, version := range []string{"2.15.2", newest + "0", newest + "-dev", "2.99.0", "3.0.0", ""} {
 		if err := check(version, fields); err == nil || !strings.Contains(err.Error(), "nats-server "+version+",") || !strings.Contains(err.Error(), pin) {
 			t.Errorf("%q: %v", version, err)
 		}
@@ -68,7 +74,7 @@ func TestOtherServersAreRefused(t *testing.T) {
 	for path, want := range map[string]string{"Server.js.mu": "sync.Mutex", "Server.js.gone": "int", "Server.listener.below": "int"} {
 		changed := maps.Clone(fields)
 		changed[path] = want
-		if err := check(Fits, changed); err == nil || !strings.Contains(err.Error(), path) || !strings.Contains(err.Error(), pin) {
+		if err := check(newest, changed); err == nil || !strings.Contains(err.Error(), path) || !strings.Contains(err.Error(), pin) {
 			t.Errorf("%s: %v", path, err)
 		}
 	}

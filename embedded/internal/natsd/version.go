@@ -1,8 +1,8 @@
 // Package natsd has all that regent knows about the private parts of nats-server: its unexported functions,
 // variables and fields, its files, and the texts of its log. Use nothing here unless Check has returned nil.
 //
-// The linker checks only names, and patch releases of nats-server have changed what these functions take and
-// return. So the package fits one version. docs/dev/nats-server.md says how to go to the next one.
+// The linker checks only names. No check at run time can see what these functions take and return, or which locks they
+// expect. So the package fits only the versions that it was tested with. docs/dev/nats-server.md says how to add one.
 package natsd
 
 import (
@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"math/bits"
 	"reflect"
+	"slices"
 	"strings"
 
 	"github.com/nats-io/nats-server/v2/server"
@@ -17,8 +18,8 @@ import (
 
 const module = "github.com/nats-io/nats-server/v2"
 
-// Fits is the version of nats-server that this package was checked against. Only a test changes it.
-var Fits = "2.15.3"
+// Tested has the versions of nats-server that this package fits, the oldest first. Only a test changes it.
+var Tested = []string{"2.15.3", "2.15.4"}
 
 // fields has the type of each unexported field that this package uses.
 var fields = map[string]string{
@@ -58,15 +59,16 @@ func checkWordSize(size int) error {
 
 func check(version string, fields map[string]string) error {
 	for path, want := range fields {
-		if found := typeAt(path); version == Fits && fmt.Sprint(found) != want {
+		if found := typeAt(path); slices.Contains(Tested, version) && fmt.Sprint(found) != want {
 			version += " with a changed field " + path
 		}
 	}
-	if version == Fits {
+	if slices.Contains(Tested, version) {
 		return nil
 	}
 	return fmt.Errorf("this program was built with nats-server %s, but a voter works only with %s. The store was not touched. "+
-		"Pin that version, and build again. Run: go mod edit -replace %[3]s=%[3]s@v%[2]s && go mod tidy", version, Fits, module)
+		"Upgrade regent, or remove any replace line for nats-server from go.mod and run: go get %s@v%s",
+		version, strings.Join(Tested, " or "), module, Tested[len(Tested)-1])
 }
 
 // typeAt returns the type of a field, or nil.

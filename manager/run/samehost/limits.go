@@ -80,9 +80,18 @@ func controllersFor(l policy.Limits) []controller {
 func MakeRoomForLimits(l policy.Limits) {
 	for _, c := range controllersFor(l) {
 		if home := c.home(); home != "" && !c.inVersion1() && occupied(home) {
-			_ = os.Mkdir(filepath.Join(home, nodeLeaf), 0o755)
-			_ = writeValue(filepath.Join(home, nodeLeaf, "cgroup.procs"), os.Getpid())
+			moveToLeaf(home)
 		}
+	}
+}
+
+// moveToLeaf also moves process 1 of a container, if that has started the node, and nothing else runs beside them.
+func moveToLeaf(home string) {
+	leaf := filepath.Join(home, nodeLeaf, "cgroup.procs")
+	_ = os.Mkdir(filepath.Dir(leaf), 0o755)
+	_ = writeValue(leaf, os.Getpid())
+	if os.Getppid() == 1 && strings.TrimSpace(readText(filepath.Join(home, "cgroup.procs"))) == "1" {
+		_ = writeValue(leaf, 1)
 	}
 }
 

@@ -4,8 +4,6 @@
 //
 //   - A node adds each of its apps that the specification lacks.
 //   - The owner of an app decides its settings, such as the schedule. So code and settings come from one version.
-//   - But a list of nodes chooses the owner, so two owners could pass the app back and forth. While a node has another list
-//     than the cluster, the first node by name that is in both lists decides.
 //   - An app goes when all of its nodes are up, and none has it. A node that is down may have it.
 //
 // Each app has one node that decides, so two versions don't undo each other's changes. If two nodes write at once,
@@ -34,7 +32,7 @@ func (f Facts) Next() (specs []policy.Spec, ok bool) {
 		a, own := f.app(s.App), policy.FindSpec(f.Own, s.App)
 		switch {
 		case own == nil && isAbandoned(a):
-		case own != nil && f.decider(a, own, &s) == f.Self && (sameKind(own, &s) || isIdle(a)):
+		case own != nil && f.decides(a) && (sameKind(own, &s) || isIdle(a)):
 			specs = append(specs, *own)
 		default:
 			specs = append(specs, s)
@@ -70,27 +68,17 @@ func (f Facts) app(name policy.App) *status.App {
 	return &status.App{}
 }
 
-// decider returns the node that decides the settings of an app which this node has. Without an owner, that is the best node that has the app.
-func (f Facts) decider(a *status.App, own, theirs *policy.Spec) node.Name {
-	var having, inBoth []node.Name
+// decides reports whether this node, which has the app, decides its settings. Without an owner, the best node that has the app does.
+func (f Facts) decides(a *status.App) bool {
+	if a.Node != "" {
+		return a.Node == f.Self
+	}
 	for _, c := range a.Candidates {
-		if c.Standing == status.StandingAbsent || c.Standing == status.StandingUndefined {
-			continue
-		}
-		having = append(having, c.Node)
-		if slices.Contains(own.Nodes(), c.Node) {
-			inBoth = append(inBoth, c.Node)
+		if c.Standing != status.StandingAbsent && c.Standing != status.StandingUndefined {
+			return c.Node == f.Self
 		}
 	}
-	switch {
-	case len(inBoth) > 0 && !slices.EqualFunc(own.Groups, theirs.Groups, slices.Equal):
-		return slices.Min(inBoth)
-	case a.Node != "":
-		return a.Node
-	case len(having) > 0:
-		return having[0]
-	}
-	return f.Self
+	return true
 }
 
 func isIdle(a *status.App) bool { return a.Node == "" && len(a.StartedOn) == 0 }

@@ -65,56 +65,6 @@ func TestWhatNodeBApplies(t *testing.T) {
 	}
 }
 
-// listed returns the app f with one letter for each of its nodes.
-func listed(letters string) []policy.Spec {
-	s := policy.Spec{App: "f"}
-	for _, letter := range letters {
-		s.Groups = append(s.Groups, []node.Name{node.Name(letter)})
-	}
-	return []policy.Spec{s}
-}
-
-// settle lets the nodes apply their lists until none wants to. The first node of the list in force is the owner.
-func settle(t *testing.T, cluster []policy.Spec, own map[node.Name]string) []policy.Spec {
-	t.Helper()
-	for range 2 {
-		nodes := cluster[0].Nodes()
-		a := status.App{Name: "f", Node: nodes[0], StartedOn: nodes}
-		for _, n := range nodes {
-			a.Candidates = append(a.Candidates, status.Candidate{Node: n})
-		}
-		before := cluster
-		for self, list := range own {
-			if next, ok := (Facts{Self: self, Own: listed(list), Cluster: before, Apps: []status.App{a}}).Next(); ok {
-				cluster = next
-			}
-		}
-		if policy.SameSpecs(before, cluster) {
-			return cluster
-		}
-	}
-	t.Fatalf("the nodes with the lists %v undo each other's changes", own)
-	return nil
-}
-
-func TestTwoListsDontPassAnAppBackAndForth(t *testing.T) {
-	lists := []string{"abc", "bac", "cba", "bca", "bc", "cb", "ac"}
-	for _, from := range lists {
-		for _, to := range lists {
-			for _, order := range [][]node.Name{{"a", "b", "c"}, {"c", "b", "a"}, {"b", "a", "c"}} {
-				cluster, own := listed(from), map[node.Name]string{"a": from, "b": from, "c": from}
-				for _, n := range order {
-					own[n] = to
-					cluster = settle(t, cluster, own)
-				}
-				if !policy.SameSpecs(cluster, listed(to)) {
-					t.Errorf("from %s to %s in the order %v: the cluster has %v", from, to, order, cluster[0].Nodes())
-				}
-			}
-		}
-	}
-}
-
 func TestOnlyAnotherKindIsAMisfit(t *testing.T) {
 	f := Facts{Own: specs("a b@daily c@daily d"), Cluster: specs("a@daily b c@weekly e")}
 	for app, want := range map[policy.App]bool{"a": true, "b": true, "c": false, "d": false, "e": false} {

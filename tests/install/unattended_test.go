@@ -155,7 +155,7 @@ func TestInstallOnThreeExternalServers(t *testing.T) {
 	serve(accounts)
 	contains(t, p.run(t, a, rest), "ssh c sudo regent join", "myapp runs on regent@a; standbys: regent@b, regent@c")
 	changesApps(t, all)
-	a.fails(t, "grep -v ^nats cluster.yaml | sudo regent apply /dev/stdin --yes", "would found a second cluster")
+	a.fails(t, "grep -v ^nats cluster.yaml | sudo regent apply /dev/stdin --yes", "would begin a second cluster")
 
 	t.Log("a viewer with the nats CLI")
 	a.run(t, "sudo sh -c 'cat >/usr/bin/nats; chmod +x /usr/bin/nats'", readFile(t, natscli.Path(t)))

@@ -77,9 +77,9 @@ var withOneVoter = []wrongValue{
 
 // withOwnNATS is tried on a server with several users. Only "stranger" has another account.
 var withOwnNATS = []wrongValue{
-	{"nats.server", "nats: {server: 'nats://node:pw@127.0.0.1:$FREE'}", untried, "no NATS server answers"},
+	{"nats.server", "nats: {server: 'nats://node:pw@127.0.0.1:$FREE'}", refused, "no NATS server answers"},
 	{"nats.server", "nats: {server: ['nats://node:pw@$NATS', 'nats://node:pw@127.0.0.1:$FREE']}", untried, "does not answer"},
-	{"nats.server", "nats: {server: 'nats://stranger:pw@127.0.0.1:$FREE'}", refused, "can't be tried"},
+	{"nats.server", "nats: {server: 'nats://stranger:pw@127.0.0.1:$FREE'}", refused, "second cluster"},
 	{"nats.server", "nats: {server: 'nats://node:wrong@$NATS'}", refused, "does not accept"},
 	{"nats.server", "nats: {server: 'nats://stranger:pw@$NATS'}", refused, "second cluster"},
 	{"nats.server", "nats: {server: 'nats://reader:pw@$NATS'}", refused, "forbids"},

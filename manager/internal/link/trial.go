@@ -41,23 +41,16 @@ func (c *Connections) Try(ctx context.Context, next cred.Access, records policy.
 			return
 		}
 	}
-	old := c.Access.URLs()
-	switch {
-	case len(silent) < len(next.URLs()):
-		for _, server := range silent {
-			if !slices.Contains(old, server) {
-				t.Doubt("the NATS server %s does not answer", server)
-			}
-		}
-	case sameAccount(c.Access, next):
-		t.Doubt("no NATS server answers at %s. If those servers lack the records of this cluster, a restarted node begins a second cluster there", next.Server)
-	default:
-		t.Refuse("no NATS server answers at %s, so the new login or js_domain can't be tried. Change the servers first", next.Server)
+	if len(silent) == len(next.URLs()) { // nothing shows that they are servers of this cluster, and a mistake would run each app twice
+		t.Refuse("no NATS server answers at %s. If those servers lack the records, a restarted node begins a second cluster there. "+
+			"Keep one server in the list that answers, or stop all nodes, and copy the file yourself", next.Server)
+		return
 	}
-}
-
-func sameAccount(a, b cred.Access) bool {
-	return a.Creds == b.Creds && a.NKey == b.NKey && a.User == b.User && a.Token == b.Token && a.Cert == b.Cert && a.JetStream == b.JetStream
+	for _, server := range silent {
+		if !slices.Contains(c.Access.URLs(), server) {
+			t.Doubt("the NATS server %s does not answer", server)
+		}
+	}
 }
 
 // isUnreachable is false if a server has answered, even if only with a failed handshake.

@@ -21,9 +21,15 @@ const (
 // Peer is what the leader says of another replica.
 type Peer struct {
 	Server  string
-	Silent  time.Duration // since its last answer; 0: the leader has never heard it
+	Silent  time.Duration // since its last answer; 0: the leader has never heard it, or see justAnswered
 	Current bool
 	Lag     uint64
+}
+
+// justAnswered reports whether Silent is 0 because an answer arrived while the leader made its report.
+// A replica that the leader has never heard lacks all writes, or has no lag and is not current.
+func (p Peer) justAnswered() bool {
+	return p.Silent == 0 && (p.Current || p.Lag > 0 && p.Lag <= inFlightMax)
 }
 
 // State says what is wrong with a replica.
@@ -67,6 +73,9 @@ func (w *Watch) Observe(now time.Time, led time.Duration, peers []Peer) {
 
 func (old peer) after(now time.Time, led time.Duration, p Peer) peer {
 	var next peer
+	if p.justAnswered() {
+		return next
+	}
 	silent, heard := p.Silent, p.Silent > 0 && p.Silent < heardWithin
 	if led > 0 && (silent == 0 || silent > led) { // followers don't hear one another
 		silent, heard = led, false

@@ -12,6 +12,7 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/internal/policy/replica"
+	"github.com/regent/regent/kv"
 )
 
 // balancerVisits is how often a survey dials an address that may belong to a load balancer.
@@ -75,18 +76,41 @@ func (w *Watch) Room(ctx context.Context) {
 		if b == nil || cluster == "" || !b.LacksReplicas() {
 			continue
 		}
-		var count int64
-		w.Conn.survey(ctx, func(nc *nats.Conn) {
-			if w.Conn.holdsStore(nc) && nc.ConnectedClusterName() == cluster {
-				count++
-			}
-		})
+		count := w.Conn.countRoom(ctx, cluster)
 		w.Store.room.Store(max(count, w.Store.room.Load())) // a server that is down has not left
 		if w.Store.Room() >= replica.Wanted {
 			return
 		}
 		bus.Sleep(ctx, roomRecount)
 	}
+}
+
+// countRoom returns how many servers of a NATS cluster could hold a replica of this account.
+func (c *Connections) countRoom(ctx context.Context, cluster string) (count int64) {
+	allowed := true
+	c.survey(ctx, func(nc *nats.Conn) {
+		if !c.holdsStore(nc) || nc.ConnectedClusterName() != cluster {
+			return
+		}
+		count++
+		if count == replica.Wanted {
+			allowed = c.allowsReplicas(ctx, nc)
+		}
+	})
+	if !allowed {
+		return 1
+	}
+	return count
+}
+
+// allowsReplicas is false if the account has tiers, but none for three replicas. nc must not be a connection of
+// the node, because the login may lack the right to ask.
+func (c *Connections) allowsReplicas(ctx context.Context, nc *nats.Conn) bool {
+	ctx, cancel := context.WithTimeout(ctx, tryStoreMax)
+	defer cancel()
+	info, _ := kv.Assume(nc, kv.Options{Cluster: c.cluster, APIPrefix: c.Access.JetStream}).AccountLimits(ctx) // after an error, there are no tiers
+	_, hasTier := info.Tiers["R3"]
+	return hasTier || len(info.Tiers) == 0
 }
 
 // Room returns how many servers could hold a replica, or 0 if nobody has counted them.

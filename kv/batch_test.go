@@ -9,6 +9,7 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/regent/regent/internal/testkit/virtual"
 	"github.com/regent/regent/kv"
@@ -62,6 +63,34 @@ func TestWritesInABatchStayIndependent(t *testing.T) {
 			}
 			if err != nil || got != want || created[i].outcome != policy.OutcomeOK || (stored.Rev == created[i].rev) != (i%10 < 2) {
 				t.Fatalf("app%d: created %+v, then %+v; stored at %d, %v", i, created[i], got, stored.Rev, err)
+			}
+		}
+	})
+}
+
+// "nats kv edit" turns batches off, and direct gets on.
+func TestBucketWorksAfterAnEditWithTheCLI(t *testing.T) {
+	virtual.Test(t, func(t *testing.T, v *virtual.Server) {
+		nc := v.Link().Connect(t)
+		open(t, nc)
+		js, err := jetstream.New(nc)
+		if err != nil {
+			t.Fatal(err)
+		}
+		stream, err := js.Stream(t.Context(), "KV_regent_test")
+		if err != nil {
+			t.Fatal(err)
+		}
+		config := stream.CachedInfo().Config
+		config.AllowAtomicPublish, config.AllowDirect = false, true
+		if _, err := js.UpdateStream(t.Context(), config); err != nil {
+			t.Fatal(err)
+		}
+		s := open(t, nc)
+		for i, got := range writeAll(t, s, 300, func(_ int, app policy.App) policy.Write { return appWrite(app, 1, 0, string(app)) }) {
+			stored, err := s.Read(t.Context(), policy.AppKey(policy.App(fmt.Sprint("app", i))))
+			if err != nil || got != (casResult{stored.Rev, policy.OutcomeOK}) {
+				t.Fatalf("app%d: %+v; stored at %d, %v", i, got, stored.Rev, err)
 			}
 		}
 	})

@@ -117,7 +117,7 @@ func (s *Store) checkBucket(ctx context.Context) error {
 	}
 	if first && clustered && info.Config.Replicas == 1 && s.wantedReplicas() == 0 && s.opts.Warn != nil {
 		s.opts.Warn("the bucket has one replica in a cluster of NATS servers: if "+info.Cluster.Leader+" goes down, all apps stop",
-			"if there are three servers, run: nats stream edit "+s.records.name+" --replicas 3")
+			"if there are three servers, run: nats kv edit "+s.Bucket()+" --replicas 3 && nats stream edit "+s.events.name+" --replicas 3 --force")
 	}
 	return nil
 }

@@ -47,7 +47,7 @@ demo-fast: build ## the demo with a shorter failover timeout
 
 # Tests of whole systems run in real time, and a busy machine can fail them. They have their own target, and go through a script
 # that may repeat them. The packages in SYSTEM have only such tests, and those in MIXED have some (see internal/testkit/scope).
-SYSTEM   = ./tests/integration ./tests/external ./tests/run ./tests/security ./tests/examples/... ./manager/singleton ./manager/managertest ./tests/gate
+SYSTEM   = . ./tests/integration ./tests/external ./tests/run ./tests/security ./tests/examples/... ./manager/singleton ./manager/managertest ./tests/gate
 MIXED    = ./embedded ./kv ./embedded/internal/natsd ./manager/internal/workload ./examples/fencing
 RELEASES = ./tests/compat ./tests/upgrade
 # These suites have targets of their own. Without their flags they run no test.

@@ -89,7 +89,7 @@ func (c *client) status(ctx context.Context) (*status.Document, error) {
 
 // statusWithSingletons returns the status with the names of "regent run" among the apps.
 func (c *client) statusWithSingletons(ctx context.Context) (*status.Document, error) {
-	doc, err := c.statusEvenWithoutNodes(ctx)
+	doc, err := c.bestStatus(ctx)
 	if err == nil {
 		doc.ShowSingletons()
 	}

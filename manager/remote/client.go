@@ -62,6 +62,9 @@ func (c Client) Status(ctx context.Context, preferred node.Name) (*status.Docume
 	if doc == nil {
 		return nil, cmp.Or(err, ErrNoAnswer)
 	}
+	if c.Own == nil && !HasStore(doc) {
+		doc = cmp.Or(c.StatusWithStore(ctx, doc), doc)
+	}
 	doc.Zone = time.Local
 	doc.ShowSingletons()
 	return doc, nil

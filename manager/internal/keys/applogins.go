@@ -23,9 +23,10 @@ import (
 
 // AppLogins makes a NATS login for each instance, and renews the logins when the cookie changes.
 type AppLogins struct {
-	URLs      func() []string // of all voters; this node's own server is first
-	Relay     string          // the URL of this node's relay
-	Authority *cred.CurrentAuthority
+	URLs          func() []string // of all voters; this node's own server is first
+	ContainerURLs func() []string // those that a container with its own network should use; may be empty
+	Relay         string          // the URL of this node's relay
+	Authority     *cred.CurrentAuthority
 
 	// mu is held while a login is made, so that renew() misses no login. Never hold it during a write:
 	// the disk may hang.
@@ -47,6 +48,30 @@ func (l *AppLogins) local() route {
 		return l.direct()
 	}
 	return route{url: l.Relay, mark: relay.Mark}
+}
+
+// anywhere is for a command or a unit. Nobody knows whether it passes the URL to a container, which can't reach the relay.
+func (l *AppLogins) anywhere() route {
+	via := l.local()
+	if len(l.URLs()) > 1 {
+		via.url = strings.Join(append([]string{via.url}, l.ContainerURLs()...), ",")
+	}
+	return via
+}
+
+// contained is for a Compose project. If all voters are on the loopback interface, only the host's network reaches them.
+func (l *AppLogins) contained() route {
+	if len(l.URLs()) <= 1 {
+		return l.direct()
+	}
+	switch urls := l.ContainerURLs(); len(urls) {
+	case 0:
+		return l.local()
+	case 1:
+		return route{url: urls[0], mark: relay.Mark}
+	default: // the client needs the news of other voters
+		return route{url: strings.Join(urls, ",")}
+	}
 }
 
 // create makes a NATS user in the app's account. The user is renewed until ctx ends.
@@ -92,12 +117,12 @@ const rewriteMax = 20 * time.Second
 
 // ForCommand writes a login into dir. A command reads the files again when it reconnects.
 func (l *AppLogins) ForCommand(ctx context.Context, s run.Start, dir string, owner osproc.User) (osproc.NATS, error) {
-	return l.write(ctx, s, l.local(), dir, owner)
+	return l.write(ctx, s, l.anywhere(), dir, owner)
 }
 
-// ForContainers is like ForCommand, but names all voters: a container can't reach the relay on the loopback interface.
+// ForContainers is like ForCommand, but for a Compose project.
 func (l *AppLogins) ForContainers(ctx context.Context, s run.Start, dir string, owner osproc.User) (osproc.NATS, error) {
-	return l.write(ctx, s, l.direct(), dir, owner)
+	return l.write(ctx, s, l.contained(), dir, owner)
 }
 
 func (l *AppLogins) write(ctx context.Context, s run.Start, via route, dir string, owner osproc.User) (osproc.NATS, error) {

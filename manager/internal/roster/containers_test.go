@@ -1,0 +1,31 @@
+package roster
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/voters"
+)
+
+func TestAContainerGetsTheOwnServerOrElseTheOtherVoters(t *testing.T) {
+	seats := []voters.Seat{{Node: "n@a", Client: "a:1"}, {Node: "n@b", Client: "b:1"}, {Node: "n@c", Client: "c:1"}}
+	const all = "tls://a:1,tls://b:1,tls://c:1"
+	for name, c := range map[string]struct {
+		own           node.Name
+		ipOfB, others string
+		want          string
+	}{
+		"a voter":                      {"n@b", "10.0.0.2", "10.0.0.9", "tls://b:1"},
+		"no voter":                     {"", "10.0.0.2", "10.0.0.9", all},
+		"a voter behind NAT":           {"n@b", "192.0.2.2", "10.0.0.9", all},
+		"the own name means 127.0.1.1": {"n@b", "127.0.1.1", "10.0.0.9", "tls://a:1,tls://c:1"},
+		"all voters on the loopback":   {"n@b", "127.0.0.1", "127.0.0.1", ""},
+	} {
+		ips := map[string][]string{"a": {c.others}, "b": {c.ipOfB}, "c": {c.others}}
+		urls := urlsForContainers(seats, c.own, func(host string) []string { return ips[host] }, func(ip string) bool { return ip == "10.0.0.2" })
+		if got := strings.Join(urls, ","); got != c.want {
+			t.Errorf("%s: %q, want %q", name, got, c.want)
+		}
+	}
+}

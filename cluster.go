@@ -146,7 +146,7 @@ func (c *Cluster) Run(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return nil
 	}
-	return errors.New(strings.TrimSuffix("regent: "+exit.Reason+": "+exit.Hint, ": "))
+	return errors.New(strings.TrimSuffix("regent: "+exit.Reason+": "+program.Hint(exit.Hint), ": "))
 }
 
 func (c *Cluster) begin() (*running, error) {
@@ -178,6 +178,9 @@ func (c *Cluster) newNode() (*running, error) {
 	if err != nil {
 		return nil, fmt.Errorf("regent: %w", err)
 	}
+	if _, noHome := manager.DefaultDataDir(peers.Self.Node); noHome != nil && c.Dir == "" {
+		return nil, errors.New("regent: Dir is empty, and this user has no home directory. Set Dir")
+	}
 	o := manager.Options{
 		Name: string(peers.Self.Node), Config: config, Cookie: cookie, DataDir: c.Dir, Logger: c.Logger,
 		Apps: c.apps, Grace: timing.Grace, FollowDeployments: true, Warden: manager.WardenOff,
@@ -205,7 +208,8 @@ func (c *Cluster) settings() (program.Peers, manager.Cookie, error) {
 }
 
 // Owner returns the entry of Peers that runs a function, or that will make the next call of a function of Cron. It returns ""
-// if this peer knows of none, as during a failover. Owner only reads memory, so you can call it for each request.
+// if this peer knows of none, as during a failover or after Run has returned. Owner only reads memory, so you can
+// call it for each request.
 //
 // The answer can be out of date. Use it to route requests, and do exclusive work only inside the function.
 func (c *Cluster) Owner(name string) string {

@@ -208,6 +208,81 @@ func TestAFunctionThatEndsEarlyIsCalledAgain(t *testing.T) {
 	}
 }
 
+func TestOwnerKnowsNobodyAfterRun(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, "127.0.0.1", "127.0.0.1", "127.0.0.1")
+	for i := range l.peers {
+		l.run(i, l.cluster(i, "billing"))
+	}
+	l.await("billing", 0)
+	standby := l.up[2]
+	l.stop(2)
+	if owner := standby.Owner("billing"); owner != "" {
+		t.Errorf("the owner is %q", owner)
+	}
+}
+
+// logText is a log that a test may read while it grows.
+type logText struct {
+	mu   sync.Mutex
+	text strings.Builder
+}
+
+func (l *logText) Write(p []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.Write(p)
+}
+
+func (l *logText) String() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.String()
+}
+
+func TestALonePeerSaysThatTheFirstBootNeedsAll(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, "127.0.0.1", "127.0.0.1", "127.0.0.1")
+	c, log := l.cluster(0, "billing"), new(logText)
+	c.Logger = slog.New(slog.NewTextHandler(log, nil))
+	l.run(0, c)
+	wait.Seeing(t, "the cause in the log", func() (string, bool) {
+		text := log.String()
+		return text, strings.Contains(text, "the very first boot needs all voters") && strings.Contains(text, "connected to NATS")
+	})
+	if text := log.String(); strings.Contains(text, ":4222") {
+		t.Errorf("the log names a port that no peer has:\n%s", text)
+	}
+}
+
+func TestRunExplainsATakenPort(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, "127.0.0.1", "127.0.0.1", "127.0.0.1")
+	addr, err := net.ResolveTCPAddr("tcp", l.peers[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	addr.Port += 2000
+	taken, err := net.ListenTCP("tcp", addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer taken.Close()
+	if err := l.cluster(0, "billing").Run(t.Context()); err == nil || !strings.Contains(err.Error(), "its port plus 2000") {
+		t.Errorf("Run returns %v", err)
+	}
+}
+
+func TestRunAsksForDirIfThereIsNoHome(t *testing.T) {
+	t.Setenv("HOME", "")
+	t.Setenv("XDG_STATE_HOME", "")
+	self := freePeer(t, "127.0.0.1")
+	c := regent.Cluster{Self: self, Peers: []string{self}, Cookie: newCookie()}
+	if err := c.Run(t.Context()); err == nil || !strings.Contains(err.Error(), "Set Dir") {
+		t.Errorf("Run returns %v", err)
+	}
+}
+
 func idle(ctx context.Context, _ regent.Start) error { <-ctx.Done(); return nil }
 
 func TestRunNamesEachMistake(t *testing.T) {

@@ -102,6 +102,7 @@ func (c *Cluster) end() {
 
 func (c *Cluster) endLocked() {
 	c.ended = true
+	c.running.Store(nil)
 	for _, nc := range c.conns {
 		nc.Close()
 	}

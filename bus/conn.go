@@ -250,7 +250,11 @@ func (c *Conn) reconnectForever(o *nats.Options) {
 		c.refusedSince.Store(nil)
 		c.tlsNames.prove(nc)
 		c.current.Store(serverOf(nc))
-		c.log.Info("connected to NATS", "url", nc.ConnectedUrl(), "server", nc.ConnectedServerName())
+		addr := nc.ConnectedUrl()
+		if c.access.InProcess != nil {
+			addr = "in-process" // nats.go adds the default port, which is not the server's
+		}
+		c.log.Info("connected to NATS", "url", addr, "server", nc.ConnectedServerName())
 	}
 	o.ReconnectedCB = o.ConnectedCB
 	o.DisconnectedErrCB = func(nc *nats.Conn, err error) {

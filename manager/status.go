@@ -14,6 +14,7 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/embedded"
+	"github.com/regent/regent/internal/policy/fault"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/agent"
 	"github.com/regent/regent/manager/internal/keys"
@@ -246,10 +247,19 @@ func (r *reporter) watchStatus(ctx context.Context, s *service.Service) {
 			}
 		}
 		if len(st.Waiting) > 0 && !slices.Equal(st.Waiting, last.Waiting) {
-			r.log.Info("this node waits for " + strings.Join(st.Waiting, ", "))
+			r.log.Info("this node waits for "+strings.Join(st.Waiting, ", "), r.firstBootHint(st)...)
 		}
 		last = st
 	}
+}
+
+// firstBootHint returns attributes for the log while a node that has never met its cluster waits for the store.
+func (r *reporter) firstBootHint(st *machine.Status) []any {
+	known := r.roster.Load().Get()
+	if st.WaitFault != fault.NoStore || known.ID != "" || len(known.Current()) < 2 {
+		return nil
+	}
+	return []any{"hint", "the very first boot needs all voters. Start each of " + status.Join(known.Current(), ", ")}
 }
 
 // print writes a line of an app to the node's own log.

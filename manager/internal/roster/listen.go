@@ -111,7 +111,7 @@ func (r *Roster) AwaitAddress(ctx context.Context, addr string, fromFlag bool) (
 			r.Log.Warn("this node's host name has no address yet: the node waits", "host", hostOf(addr), "hint", hintHost)
 		default:
 			r.Log.Warn("this machine does not have its address yet: the node waits", "address", hostOf(addr), "hint",
-				"does the address belong to another machine? Then correct the configuration or the flag. A voter behind NAT needs: --listen 0.0.0.0:PORT --cluster-listen 0.0.0.0:PORT")
+				"does the address belong to another machine? Then correct the configuration or the flag. Behind NAT, the command regent node needs: --listen 0.0.0.0:PORT --cluster-listen 0.0.0.0:PORT")
 		}
 		if !bus.Sleep(ctx, 500*time.Millisecond) {
 			return "", context.Cause(ctx)

@@ -195,8 +195,9 @@ func (r *ledger) freeze(least int) []samehost.Process {
 // escaping is a configuration that runs the writer under setsid. The writer then survives both its
 // parent's death and signals to the process group. These tests have no wardens, so no cgroup kills the
 // writer either. This imitates a writer on a machine that was paused during a failover.
+// The file "servers" leads the writer past its own node, which stays paused.
 const escaping = `apps:
-  ledger: {command: [sh, -c, "setsid ./fencing >writer-$REGENT_EPOCH 2>&1 & wait $!"]}
+  ledger: {command: [sh, -c, "REGENT_NATS_URL=$(cat servers) setsid ./fencing >writer-$REGENT_EPOCH 2>&1 & wait $!"]}
 `
 
 // TestPausedWriterIsRefusedAfterFailover pauses a writer together with its node until another instance
@@ -204,6 +205,7 @@ const escaping = `apps:
 func TestPausedWriterIsRefusedAfterFailover(t *testing.T) {
 	rig.Slow(t)
 	r := newLedger(t, rig.ShortLease+escaping)
+	r.Write("servers", r.clients["node1@lxw"]+","+r.clients["node2@lxw"])
 	r.flags = []string{"--warden", "off"}
 	for i := range 3 {
 		r.start(i + 1)

@@ -80,9 +80,9 @@ func TestTheAdviceAppliesTheConfigurationOfAProgram(t *testing.T) {
 	}
 }
 
-func TestHelloPinsTheServerThatFits(t *testing.T) {
+func TestTheGuideNamesTheServerThatFits(t *testing.T) {
 	page, err := os.ReadFile(rig.Path("docs/embed.md"))
-	if want := "nats-server/v2@v" + server.VERSION + "\n"; err != nil || !strings.Contains(string(page), want) {
+	if want := "was tested with: " + server.VERSION + ","; err != nil || !strings.Contains(string(page), want) {
 		t.Errorf("docs/embed.md lacks %q (%v)", want, err)
 	}
 }

@@ -189,8 +189,13 @@ apps:
 	m.Fails(1, []string{"shell"}, "start", "myapp")
 	m.UntilAll("the job has failed", clients, func(d status.Document) bool { return d.Apps[0].State == status.AppFailed })
 	m.Write("c.yaml", strings.Replace(m.Read("c.yaml"), "'1000'", "'2000'", 1))
-	if r := m.applyWithLeader(1); strings.Count(r.Out, "reloaded ") != 3 || !strings.HasPrefix(rig.WithoutSlowNotices(r.ErrOut), "regent: apply: myapp had failed before") {
-		t.Errorf("%+v", r)
+	applied := m.applyWithLeader(1)
+	warning, failure, _ := strings.Cut(rig.WithoutSlowNotices(applied.ErrOut), "\n")
+	if !strings.Contains(warning, "other has no list of nodes") {
+		t.Errorf("the apply does not begin with the file's warning: %+v", applied)
+	}
+	if strings.Count(applied.Out, "reloaded ") != 3 || !strings.HasPrefix(failure, "regent: apply: myapp had failed before") {
+		t.Errorf("%+v", applied)
 	}
 }
 

@@ -64,6 +64,8 @@ type Restart struct {
 	Backoff time.Duration // first pause before a restart; it doubles each time
 	Jitter  float64       // each pause grows by a random fraction, at most Jitter
 
+	Always bool // for a permanent app, an end without an error is no crash, and the app starts again at once
+
 	KeepGrowing bool // the pause doubles until the app has run well, not only within one period
 
 	UnhealthyMax int // the app moves early when health checks have ended this many instances in a row; 0: never

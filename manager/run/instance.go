@@ -60,6 +60,9 @@ type Result struct {
 	Reason string
 	// Cause is the typed form of Reason. The state machine sets NeverReady and CrashLoop in it.
 	Cause status.ExitCause
+
+	// UnitFinished says that the main process of a unit has exited with 0. Normal is false, because a unit should keep running.
+	UnitFinished bool
 	// Status is the exit status of a command that ended by itself, or 128 plus the number of a signal.
 	Status int
 	// LastLines is the end of a command's output, on one line and safe to print. A stop leaves it empty, except in a job.

@@ -41,12 +41,12 @@ apps:
   ingo: {}`, `
 apps:
   cmd: {command: [x], data: /srv/x, health: {tcp: ":80", interval: 9s}, nodes: all, nats: false, user: www, env: {TZ: UTC}, limits: {memory: 1G},
-    stop: {signal: INT, timeout: 1m}, restart: {within: 1m}, freeze: 2m, copy_every: 1m, ` + always + `}
-  unit: {unit: x.service, nodes: all, nats: false, env: {TZ: UTC}, stop: {timeout: 1m}, restart: {within: 1m}, freeze: 2m, ` + always + `}
-  project: {compose: /srv/c.yaml, nodes: all, nats: false, env: {TZ: UTC}, stop: {timeout: 1m}, restart: {within: 1m}, freeze: 2m, ` + always + `}
+    stop: {signal: INT, timeout: 1m}, restart: {when: always, within: 1m}, freeze: 2m, copy_every: 1m, ` + always + `}
+  unit: {unit: x.service, nodes: all, nats: false, env: {TZ: UTC}, stop: {timeout: 1m}, restart: {when: always, within: 1m}, freeze: 2m, ` + always + `}
+  project: {compose: /srv/c.yaml, nodes: all, nats: false, env: {TZ: UTC}, stop: {timeout: 1m}, restart: {when: always, within: 1m}, freeze: 2m, ` + always + `}
   job: {command: [x], schedule: {cron: "@daily", zone: Asia/Tokyo}, nodes: all, nats: false, user: www, env: {TZ: UTC}, limits: {memory: 1G}, stop: {signal: INT, timeout: 1m}}
-  ip: {floating_ip: 10.0.0.9/24, nodes: all, nats: false, stop: {timeout: 1m}, restart: {within: 1m}, freeze: 2m, ` + always + `}
-  ingo: {nodes: all, nats: false, stop: {timeout: 1m}, restart: {within: 1m}, ` + always + `}`},
+  ip: {floating_ip: 10.0.0.9/24, nodes: all, nats: false, stop: {timeout: 1m}, restart: {when: always, within: 1m}, freeze: 2m, ` + always + `}
+  ingo: {nodes: all, nats: false, stop: {timeout: 1m}, restart: {when: always, within: 1m}, ` + always + `}`},
 		"own keys win one by one": {
 			"apps: {a: {command: [x], nats: true, env: {A: own}, stop: {timeout: 1s}}}\ndefaults: {nats: false, env: {A: a, B: b}, stop: {signal: INT, timeout: 9s}}",
 			"apps: {a: {command: [x], env: {A: own, B: b}, stop: {signal: INT, timeout: 1s}}}"},
@@ -70,13 +70,13 @@ apps:
 		"checks": {
 			"defaults: {user: u, health: notify}\napps: {a: {command: [x], health: {retries: 9}}, b: {unit: b.service, health: {exec: [x]}}, c: {unit: c.service}}",
 			"apps: {a: {command: [x], user: u, health: {notify: true, retries: 9}}, b: {unit: b.service, user: u, health: {exec: [x]}}, c: {unit: c.service}}"},
-		"always":         {"apps: {a: {command: [x], restart: always, health: notify}}", "apps: {a: {command: [x], health: notify, " + always + "}}"},
-		"unless-stopped": {"apps: {a: {unit: a.service, restart: unless-stopped}}", "apps: {a: {unit: a.service, " + always + "}}"},
+		"always":         {"apps: {a: {command: [x], restart: always, health: notify}}", "apps: {a: {command: [x], health: notify, restart: {when: always}, " + always + "}}"},
+		"unless-stopped": {"apps: {a: {unit: a.service, restart: unless-stopped}}", "apps: {a: {unit: a.service, restart: always, " + always + "}}"},
 		"on-failure":     {"defaults: {restart: always}\napps: {a: {command: [x], restart: on-failure}}", "apps: {a: {command: [x]}}"},
 		"no":             {"defaults: {restart: {max: 9}, type: transient}\napps: {a: {command: [x], restart: no}}", "apps: {a: {command: [x], restart: {max: 0}, on_crash_loop: stop}}"},
 		"no for a job":   {"defaults: {restart: {max: 9, backoff: 1m}}\napps: {a: {command: [x], schedule: '@daily', restart: no}, b: {}}", "apps: {a: {command: [x], schedule: '@daily'}, b: {restart: {max: 9, backoff: 1m}}}"},
 		"own crash loop": {"defaults: {restart: always}\napps: {a: {on_crash_loop: stop, restart: {max: 9}}}", "apps: {a: {type: permanent, on_crash_loop: stop, restart: {max: 9}}}"},
-		"Erlang's rules": {"rules: erlang\napps: {a: {restart: always}, b: {restart: on-failure}}", "rules: erlang\napps: {a: {restart: {max: 3}, " + always + "}, b: {restart: {max: 3}, on_crash_loop: next_node}}"},
+		"Erlang's rules": {"rules: erlang\napps: {a: {restart: always}, b: {restart: on-failure}}", "rules: erlang\napps: {a: {restart: {when: always, max: 3}, " + always + "}, b: {restart: {max: 3}, on_crash_loop: next_node}}"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			short, long := yamlConfig(t, threeMachines+pair[0]), yamlConfig(t, threeMachines+pair[1])
@@ -178,6 +178,19 @@ func TestEachKeyIsSharedOrRefusedOnPurpose(t *testing.T) {
 		}
 		if isMapping := k.keys != nil || k.entry != ""; ownKeys[k.name] == "" && isMapping != slices.Contains(mergedKeys, k.name) {
 			t.Errorf("mergedKeys is wrong about %s", k.name)
+		}
+	}
+}
+
+func TestAlwaysDiffersFromPermanent(t *testing.T) {
+	for keys, want := range map[string]bool{
+		"restart: always": true, "restart: unless-stopped": true, "restart: always, health: notify": true,
+		"type: permanent, on_crash_loop: next_node": false, "restart: on-failure": false,
+	} {
+		c := yamlConfig(t, threeMachines+"apps: {a: {command: [x], "+keys+"}}")
+		again := yamlConfig(t, c.YAML())
+		if c.Apps[0].Restart.Always != want || again.Apps[0].Restart.Always != want {
+			t.Errorf("%s: want Always %v in:\n%s", keys, want, c.YAML())
 		}
 	}
 }

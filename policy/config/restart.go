@@ -13,7 +13,12 @@ func defaultRestart() policy.Restart {
 
 // MovesIfUnhealthy reports whether failed health checks may move the app before it has used up its restarts.
 func (a App) MovesIfUnhealthy() bool {
-	return a.mayBeUnhealthy() && !a.RestartGiven && a.Restart == defaultRestart()
+	return a.mayBeUnhealthy() && !a.RestartGiven && a.hasDefaultRestartLimit()
+}
+
+func (a App) hasDefaultRestartLimit() bool {
+	a.Restart.Always = false
+	return a.Restart == defaultRestart()
 }
 
 // mayBeUnhealthy includes each Compose project, because it may have healthchecks of its own.
@@ -37,9 +42,14 @@ func restartLimit(a *App, keys []key) field {
 			d.entryAt[entryID{"restart", string(a.Name)}] = v.At
 		}
 	}
-	return f.printIfUnset(func() bool {
-		return a.MovesIfUnhealthy() || a.Schedule.IsSet() && !a.RestartGiven
-	}, "")
+	printMapping := f.print
+	f.print = func() string {
+		if a.MovesIfUnhealthy() || a.Schedule.IsSet() && !a.RestartGiven {
+			return a.printedWhen()
+		}
+		return printMapping()
+	}
+	return f
 }
 
 // notePlace returns a function for field.before that remembers where an app's key stands.
@@ -50,7 +60,7 @@ func notePlace(a *App, key string) func(*decoder, *tree.Value) {
 // trimRestartGiven clears the flag where it makes no difference, so that such apps compare as equal.
 // For a job, checkRetries has set it.
 func (a *App) trimRestartGiven() {
-	a.RestartGiven = a.RestartGiven && (a.Schedule.IsSet() || a.mayBeUnhealthy() && a.Restart == defaultRestart())
+	a.RestartGiven = a.RestartGiven && (a.Schedule.IsSet() || a.mayBeUnhealthy() && a.hasDefaultRestartLimit())
 }
 
 // checkRetries leaves RestartGiven set only if a file says how often the failed run of a job is tried again.

@@ -1,7 +1,7 @@
 package config
 
-// This file reads "restart: always" and its neighbours. They are short forms of type, on_crash_loop and restart.max.
-// So the rest of regent never sees them, and nodes of earlier releases agree on what they stand for.
+// This file reads "restart: always" and its neighbours. They stand for values of type, on_crash_loop and restart.max,
+// and for policy.Restart.Always.
 
 import (
 	"strings"
@@ -31,7 +31,7 @@ func (w restartWhen) meaning() (policy.RestartType, policy.CrashLoop) {
 	return policy.Permanent, policy.CrashNextNode
 }
 
-// restartWhenField prints nothing, because the keys that it stands for are printed.
+// restartWhenField prints only "always". The keys that the other words stand for are printed.
 func restartWhenField(a *App) field {
 	f := oneOf(&a.when, restartAlways, restartUnlessStopped, restartOnFailure, restartNever)
 	readChoice := f.read
@@ -41,7 +41,16 @@ func restartWhenField(a *App) field {
 			d.errors[len(d.errors)-1].Hint = restartHint(v)
 		}
 	}
-	return f.printIfUnset(func() bool { return true }, "")
+	f.print = a.printedWhen
+	return f
+}
+
+// printedWhen is empty for an app that overrides the on_crash_loop of a default, because one entry can't have both keys.
+func (a *App) printedWhen() string {
+	if a.Restart.Always && a.OnCrashLoop == policy.CrashNextNode {
+		return string(restartAlways)
+	}
+	return ""
 }
 
 func restartHint(v tree.Value) string {
@@ -105,6 +114,7 @@ func (d *decoder) expandRestartWhen(a App) App {
 		a.CrashLoopGiven = a.Type != policy.Temporary || a.OnCrashLoop != crashLoop
 		a.OnCrashLoop = crashLoop
 	}
+	a.Restart.Always = restartType == policy.Permanent && a.Type == policy.Permanent
 	if when == restartNever {
 		a.Restart.Max = 0
 	} else if !d.hasKey(a, "restart.max") {

@@ -16,7 +16,7 @@ import (
 func (m *Machine) decideRestart(a *app, c *claim, e *runEnd) {
 	c.state, c.end = claimFinished, e
 	switch {
-	case e.afterThaw && !e.stopped() && !e.couldNotStart(): // it would run again after a kill too, whatever its type and its limit
+	case e.reruns, e.afterThaw && !e.stopped() && !e.couldNotStart(): // it would run again after a kill too, whatever its type and its limit
 		e.followUp = restartHere
 		c.state, c.restart = claimRestarting, m.now
 	case e.stopped(), !a.isCrash(*e):
@@ -73,9 +73,21 @@ func (m *Machine) jitter(a *app) func(time.Duration) time.Duration {
 	}
 }
 
-// isCrash reports whether the end of a run is a crash. For a permanent app, even a normal exit is one.
+// isCrash reports whether the end of a run is a crash. For a permanent app, even a normal exit is one,
+// unless the app reruns.
 func (a *app) isCrash(e runEnd) bool {
-	return !e.stopped() && (!e.normal() || a.restartType == policy.Permanent)
+	return !e.stopped() && !e.reruns && (!e.normal() || a.restartType == policy.Permanent)
+}
+
+// restartsAlways reports whether "restart: always" holds. A start command may have given the app another type.
+func (a *app) restartsAlways() bool { return a.Restart.Always && a.restartType == policy.Permanent }
+
+// reruns notes an end without an error, and reports whether the app starts again at once. An app that was never ready has crashed.
+func (m *Machine) reruns(a *app, r *run, e runEnd) bool {
+	if !e.normal() || e.duringStart || !a.restartsAlways() {
+		return false
+	}
+	return a.crashes.Finished(a.Restart, e.exit(r, m.now, m.cfg.Wall()))
 }
 
 // onCrashLoop returns what follows a crash loop. An explicit setting overrides the app's restart type.
@@ -134,6 +146,7 @@ func (m *Machine) forgetCrashes(a *app) {
 		m.markChanged()
 	}
 	switch c := &a.crashes; {
+	case a.isBetweenRuns():
 	case c.Summary().Restarts == 0 && !a.fitness.BacksOff(), !m.isHealthy(a), m.hasFollowerDown(a):
 		c.EndWait()
 	case c.Healthy(m.now):
@@ -143,6 +156,16 @@ func (m *Machine) forgetCrashes(a *app) {
 		a.fitness.RanWell(m.now)
 		m.markChanged()
 	}
+}
+
+// isBetweenRuns reports whether an app with "restart: always" is ending, or starts again after a clean end.
+// If that end turns out to be a crash, crashes.State.Exited ends the healthy time.
+func (a *app) isBetweenRuns() bool {
+	if a.run != nil && a.run.goneAt != 0 {
+		return a.restartsAlways()
+	}
+	staysHere := a.Spec == nil || a.claim != nil && a.claim.allowsStart()
+	return a.crashes.Rerunning() && staysHere
 }
 
 // hasFollowerDown reports whether the app is a group's head, and a follower is not healthy. The head holds the

@@ -116,6 +116,8 @@ type (
 		Unfit     bool          // the app has a problem on this node, and ProgramsChecked tells when it is gone
 		WrongData bool          // as in StartFailed, for the run of a job
 		Fault     fault.Fault
+
+		UnitFinished bool // the main process of a unit has exited with 0. Without Restart.Always, that is a crash
 	}
 
 	// Proved answers a Prove. Gone means that the node's process and all its recorded process groups

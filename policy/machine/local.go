@@ -60,6 +60,8 @@ func (a *app) retriesLocally() bool {
 func (m *Machine) localEnded(a *app, e *runEnd) {
 	switch {
 	case e.stopped():
+	case e.reruns:
+		a.restartAt = m.now
 	case e.couldNotStart() && a.restartAt != 0: // a restart that failed counts as a crash
 		if a.restartAt = m.countCrash(a, e); e.followUp == restartHere {
 			return

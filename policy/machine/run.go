@@ -80,6 +80,7 @@ type runEnd struct {
 	unfit       bool   // see Exited
 	wrongData   bool   // the app has not run, so whatever its type, the next node tries
 	onTrial     bool   // see endOnTrial
+	reruns      bool   // see crashes.State.Finished
 	afterThaw   bool   // a freeze may have caused it
 	fault       fault.Fault
 	followUp    followUp
@@ -281,6 +282,7 @@ func (in Started) apply(m *Machine) {
 	}
 	a.run.up, a.run.pid, a.run.freezeBar = true, in.PID, in.bar()
 	a.run.ownAddress = in.OwnAddress
+	a.crashes.Started()
 	a.endFailover()
 	if a.StartLimit > 0 {
 		a.crashes.Exclude(m.now.Sub(a.run.began)) // otherwise slow starts would hide a crash loop
@@ -309,6 +311,9 @@ func (in StartFailed) apply(m *Machine) {
 func (in Exited) apply(m *Machine) {
 	if a := m.touchRun(in.Run); a != nil {
 		a.crashes.Exclude(in.Unhealthy) // otherwise hangs would never reach the restart limit
+		if in.UnitFinished && in.Cause.Kind == status.ExitStatus && a.restartsAlways() {
+			in.Normal, in.Status = true, 0
+		}
 	}
 	e := runEnd{kind: endAbnormal, status: in.Status, cause: in.Cause, reason: in.Reason, unfit: in.Unfit}
 	if in.Normal {
@@ -356,6 +361,7 @@ func (m *Machine) runEnded(id InstanceID, e runEnd) {
 		e = a.timedOut(r, e)
 	}
 	if a.Spec == nil {
+		e.reruns = m.reruns(a, r, e)
 		m.localEnded(a, &e)
 	} else if c := a.claim; c != nil && c.nonce == r.nonce {
 		c.ended, c.mustReread = m.now, m.bucket.lost != ""
@@ -365,6 +371,7 @@ func (m *Machine) runEnded(id InstanceID, e runEnd) {
 		} else if c.end == nil || c.end.of == nil { // otherwise a follower has ended the claim
 			e = m.endOnTrial(a, e)
 			e.afterThaw = r.hasJustThawed(m.now)
+			e.reruns = m.reruns(a, r, e)
 			m.decideRestart(a, c, &e)
 			m.doubtEnd(a, &e)
 			m.endGroup(a)
@@ -373,7 +380,7 @@ func (m *Machine) runEnded(id InstanceID, e runEnd) {
 	if r.state == runTimedOut && a.StartLimit > 0 && a.onCrashLoop() == policy.CrashNextNode {
 		m.head(a).fitness.StartTimedOut()
 	}
-	if !e.stopped() {
+	if !e.stopped() && !e.reruns {
 		a.crashes.Exited(uint64(r.id), e.exit(r, m.now, m.cfg.Wall()))
 	}
 	if e.kind == endAbnormal { // a worker may exit with 0 on purpose, to be started anew
@@ -395,7 +402,7 @@ func (m *Machine) emitRun(a *app, r *run, what audit.EventType, why string) {
 		Type: what, App: a.App, Node: m.cfg.Self, Epoch: r.epoch, Detail: why,
 		Session: r.session, Claim: r.nonce, Run: uint64(r.id),
 	}
-	event.Warning = what == audit.AppFrozen || what == audit.AppExited && a.crashes.Summary().Last.Status != 0
+	event.Warning = what == audit.AppFrozen || what == audit.AppExited && !a.crashes.Rerunning() && a.crashes.Summary().Last.Status != 0
 	if what != audit.AppFrozen && r.frost.IsStill() && !m.lease.Valid(m.now) {
 		event.Run = 0 // "regent verify" of version 0.3.0 would take the event for a sign of life
 	}

@@ -142,6 +142,11 @@ func (e containerEnd) failure() error {
 	return nil
 }
 
+// isClean reports whether the container has exited with 0 by itself.
+func (e containerEnd) isClean() bool {
+	return e.exited && e.code == 0 && !e.signalled && !e.outOfMemory
+}
+
 // restartRule is what the files say about the restarts of a service.
 type restartRule struct {
 	always, onFailure bool

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/regent/regent/internal/policy/rerun"
 )
 
 type phase int
@@ -25,6 +27,7 @@ type member struct {
 	phase     phase
 	purpose   purpose
 	crashes   crashes
+	streak    rerun.Streak
 
 	failure    error     // the last one
 	steadyFrom time.Time // the start of the last run that has ended, and has lasted for restart.within
@@ -114,12 +117,17 @@ func newMembers(in StandIn, m Model, containers []Container, last Report) member
 
 // fail notes the failure of a container, and returns the remedy with the pause before it.
 func (ms *members) fail(m *member, e containerEnd, now time.Time) (remedy, time.Duration) {
+	own := m.Labels.Service
+	hasGuests := slices.ContainsFunc(ms.model.names(), func(guest string) bool { return ms.model.livesIn(guest, own) })
+	if ms.Restart.Always && e.isClean() && !hasGuests && !m.streak.Ended(e.ran) {
+		m.failure = nil
+		return restartAlone, 0
+	}
 	if m.phase, m.failure = down, e.failure(); e.ran >= ms.Restart.Within {
 		m.steadyFrom = m.State.StartedAt
 	}
 	m.failedAt = [...]time.Time{m.failedAt[1], m.failedAt[2], now}
-	own := m.Labels.Service
-	if slices.ContainsFunc(ms.model.names(), func(guest string) bool { return ms.model.livesIn(guest, own) }) {
+	if hasGuests {
 		return restartApp, 0
 	}
 	waits := slices.ContainsFunc(ms.all, func(other *member) bool {

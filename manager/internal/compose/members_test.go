@@ -225,3 +225,23 @@ func TestServicesThatShareANetworkRestartTogether(t *testing.T) {
 		t.Error("the guest must not stay in the old network")
 	}
 }
+
+func TestAlwaysRerunsAServerThatExitsWithZero(t *testing.T) {
+	s := newScene(t, "a: {restart: always}", StandIn{}, Report{})
+	s.Restart.Always = true
+	end := func(ran time.Duration) (remedy, time.Duration) {
+		defer s.start(s.all[0])
+		return s.fail(s.all[0], containerEnd{exited: true, ran: ran}, s.now)
+	}
+	for i := range 20 {
+		if next, pause := end(time.Second); next != restartAlone || pause != 0 || s.look().Down != "" {
+			t.Fatalf("exit %d: remedy %v after %v, %+v", i+1, next, pause, s.look())
+		}
+	}
+	for range 10 {
+		if next, _ := end(time.Millisecond); next == giveUp {
+			return
+		}
+	}
+	t.Error("a tight loop is no crash loop")
+}

@@ -73,8 +73,10 @@ func (st state) ending(name string) error {
 	case st.result != "success":
 		return fmt.Errorf("%s has failed (%s)", name, st.result)
 	}
-	return errors.New(name + " has stopped, or systemd has skipped its start")
+	return fmt.Errorf("%s %w", name, errStopped)
 }
+
+var errStopped = errors.New("has stopped, or systemd has skipped its start")
 
 // hasMovedOn reports whether systemd has stopped or restarted the unit since it was in an old state, or is about to.
 func (st state) hasMovedOn(old state) bool {
@@ -233,9 +235,16 @@ const (
 // exitCutShort is the exit code for a job that somebody has stopped. A shell has the same after SIGTERM.
 const exitCutShort = 128 + 15
 
+// exitFinished is the exit code for a daemon whose main process has exited with 0.
+const exitFinished = 254
+
+// HasFinished reports, from the exit code of a stand-in, whether its unit has run, and has exited with 0.
+func HasFinished(exitCode int) bool { return exitCode == exitFinished }
+
 // outcome says how the work of a stand-in has ended.
 type outcome struct {
 	kind      Kind
+	started   bool  // the start was complete
 	signalled bool  // SIGTERM has ended it
 	status    int   // the exit status of the unit's main process, before the stop
 	bySignal  bool  // see state
@@ -250,6 +259,10 @@ func (o outcome) exitCode() int {
 		return exitCutShort
 	case !o.signalled && o.kind == Job && o.bySignal:
 		return 128 + o.status
+	case !o.signalled && o.kind == Daemon && o.started && o.status == 0 && errors.Is(o.err, errStopped):
+		return exitFinished
+	case !o.signalled && o.kind == Daemon && o.status == exitFinished: // a crash must not look like a clean end
+		return 1
 	case !o.signalled:
 		return cmp.Or(o.status, 1)
 	case errors.Is(o.err, ErrKilled):

@@ -48,6 +48,7 @@ func (in StandIn) Run(env []string, started func(pid int, failure string)) {
 	_ = os.Remove(systemd.Condition.Of(name))
 	_ = unix.Flock(int(lock.Fd()), unix.LOCK_SH)
 	end := in.stop(ctx.Err() != nil, st, err)
+	end.started = hasStarted
 	endJournal()
 	if _ = lock.Close(); !hasStarted {
 		started(0, cmp.Or(end.err, ctx.Err()).Error())

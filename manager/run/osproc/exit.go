@@ -13,13 +13,14 @@ import (
 	"unicode"
 
 	"github.com/regent/regent/manager/internal/compose"
+	"github.com/regent/regent/manager/internal/unit"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/policy/status"
 )
 
-// exitOf describes a command that has ended by itself. The boolean says whether it has left processes
-// behind.
-func (c *child) exitOf(state *os.ProcessState, ran time.Duration, left bool) run.Result {
+// exitOf describes a command that has ended by itself. left says whether it has left processes
+// behind, and isDaemon whether it stands in for a unit that should keep running.
+func (c *child) exitOf(state *os.ProcessState, ran time.Duration, left, isDaemon bool) run.Result {
 	e := run.Result{Started: true, Normal: state.Success(), Status: state.ExitCode(), Cause: status.ExitCause{Kind: status.ExitStatus}}
 	how := fmt.Sprintf("with status %d", e.Status)
 	if wait, ok := state.Sys().(syscall.WaitStatus); ok && wait.Signaled() {
@@ -31,6 +32,9 @@ func (c *child) exitOf(state *os.ProcessState, ran time.Duration, left bool) run
 			e.Cause.Kind = status.ExitUnhealthy
 		}
 	}
+	if isDaemon && unit.HasFinished(e.Status) {
+		e.UnitFinished, e.Status, how = true, 1, "with status 0"
+	}
 	e.Reason = status.EndedAfter(ran) + " " + how
 	switch {
 	case c.limiter.OutOfMemory(): // Limits.explain adds the cause
@@ -41,6 +45,10 @@ func (c *child) exitOf(state *os.ProcessState, ran time.Duration, left bool) run
 		e.Reason += ". If it went to the background, it may still run: end it, and make the program stay in the foreground"
 	}
 	return e
+}
+
+func (c Command) isDaemonUnit() bool {
+	return c.Unit != "" && c.Compose == "" && (c.Kind == "" || c.Kind == unit.Daemon)
 }
 
 // leftProcesses reports whether the command's first process has left other processes running.

@@ -187,7 +187,7 @@ func (r *Runner) supervise(i *run.Instance, s run.Start, c *child, call execCall
 	case stopped:
 		return r.Limits.explain(c, run.Result{Started: true, Normal: true, Reason: "stopped: " + state.String()}), nil
 	default:
-		return r.Limits.explain(c, c.exitOf(state, ran, left)), nil
+		return r.Limits.explain(c, c.exitOf(state, ran, left, r.Command.isDaemonUnit())), nil
 	}
 }
 

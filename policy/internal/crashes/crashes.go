@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/regent/regent/internal/policy/rerun"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/internal/clock"
 	"github.com/regent/regent/policy/status"
@@ -18,6 +19,9 @@ type State struct {
 	doublings int             // how often the next pause is doubled
 	upSince   clock.Instant   // see Healthy; 0: the app is not
 	unhealthy int             // how many of the latest crashes in a row were failed health checks
+
+	streak    rerun.Streak
+	rerunning bool // see Rerunning
 
 	series  series
 	summary Summary
@@ -82,7 +86,24 @@ func (s *State) ClaimedAfterStart() { s.ends = nil }
 // Exited notes the end of an instance that the node has not stopped.
 func (s *State) Exited(run uint64, how status.Exit) {
 	s.summary.Last, s.summary.LastRun, s.summary.Down, s.upSince = how, run, true, 0
+	s.rerunning = false
 }
+
+// Finished is called for an end without an error. It reports whether the app starts again at once, and has not crashed.
+// Then the caller leaves Exited out.
+func (s *State) Finished(limit policy.Restart, how status.Exit) (reruns bool) {
+	s.rerunning = limit.Always && !s.streak.Ended(time.Duration(how.RanMS)*time.Millisecond)
+	if s.rerunning && s.summary.Restarts == 0 && !s.summary.Recurs { // otherwise readers still need the last crash
+		s.summary.Last = how
+	}
+	return s.rerunning
+}
+
+// Rerunning reports whether the app is between Finished and its next start. That gap does not end the wait for ForgiveAt.
+func (s *State) Rerunning() bool { return s.rerunning }
+
+// Started is called when the start of an instance is complete.
+func (s *State) Started() { s.rerunning = false }
 
 // series is a row of crashes with at most seriesGapMax between two of them.
 type series struct {
@@ -125,7 +146,7 @@ func (s *State) Starting() {
 }
 
 // Commanded is called for a start or stop command. The next start is then no restart.
-func (s *State) Commanded() { s.summary.Down = false }
+func (s *State) Commanded() { s.summary.Down, s.rerunning = false, false }
 
 // Healthy notes that the app runs well on some node. It reports whether the wait for ForgiveAt begins now.
 func (s *State) Healthy(now clock.Instant) (begins bool) {

@@ -537,14 +537,18 @@ func TestCommandFindsClusterThroughNodeFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(remove)
+	url := c.url
 	c.url = "" // only the node file has the URL
 	if code, _, errOut := c.regent(t, "status"); code != 2 || !strings.Contains(errOut, "file does not exist") {
 		t.Errorf("without a cookie: exit %d, %q", code, errOut)
 	}
 	t.Setenv("REGENT_COOKIE", testcookie.Of("client"))
 	code, out, errOut := c.regent(t, "status")
-	if code != 0 || !strings.HasPrefix(out, "cluster default") || errOut != "regent: warning: the server gets no credentials: it does not ask for the cookie's key\n" {
+	if code != 0 || !strings.HasPrefix(out, "cluster default") || errOut != "" {
 		t.Errorf("exit %d, %q, %q", code, out, errOut)
+	}
+	if _, _, errOut := c.regent(t, "status", "--server", url); strings.Count(errOut, "the server gets no credentials") != 1 {
+		t.Errorf("a named server gets no warning: %q", errOut)
 	}
 }
 

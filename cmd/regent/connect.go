@@ -124,6 +124,14 @@ type client struct {
 	onEachRefusal atomic.Pointer[func(err error, since time.Time)] // is called at once; onRefused only after refusalGrace
 }
 
+// warnOfServer is silent if the command only follows a node on this machine. "regent init" and that node's log have said it.
+func (c *client) warnOfServer(text, hint string) {
+	isNamed := c.server != "" || c.context != "" || os.Getenv("NATS_URL") != ""
+	if isNamed || len(c.local) == 0 {
+		c.warn(text, hint)
+	}
+}
+
 // cancelOnLoginRefusal returns a context that ends when the servers no longer accept the login. The caller must defer
 // end(), which then puts the refusal into *result.
 func (c *client) cancelOnLoginRefusal(ctx context.Context, result *error) (_ context.Context, end func()) {
@@ -200,7 +208,7 @@ func (t *target) connect(ctx context.Context, user cred.User) (*client, error) {
 		}
 	}
 	if addr := bus.ClearText(c.nc); addr != "" {
-		t.warn(addr+" has no TLS: "+bus.ClearTextRisk, bus.ClearTextHint)
+		c.warnOfServer(addr+" has no TLS: "+bus.ClearTextRisk, bus.ClearTextHint)
 	}
 	c.svc = service.Client{Conn: c.nc, Cluster: bus.Cluster(t.cluster), Key: t.key}
 	if c.authority != nil && user == cred.Holder {
@@ -345,7 +353,7 @@ func (c *client) dialServers(ctx context.Context, a cred.Access, keys derivedKey
 		c.authority = tried.Cookie()
 	case errors.Is(err, bus.ErrRefused):
 		if conn, err = bus.Dial(ctx, a, o); err == nil {
-			c.warn("the server gets no credentials: it does not ask for the cookie's key", "")
+			c.warnOfServer("the server gets no credentials: it does not ask for the cookie's key", "")
 		}
 	default:
 		c.usesCookieKey = true

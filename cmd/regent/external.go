@@ -73,6 +73,9 @@ func (s *setup) checkServers(ctx context.Context, cookie []byte) (waits bool, _ 
 		return false, err
 	}
 	defer c.close()
+	if addr := bus.ClearText(c.nc); addr != "" {
+		s.warn(addr+" has no TLS: "+bus.ClearTextRisk, bus.ClearTextHint)
+	}
 	if a.HasLogin() {
 		fmt.Fprintln(s.command.ErrOrStderr(), natsNeeds)
 	} else if others := s.streamsInDefaultAccount(ctx, c); len(others) > 0 {

@@ -327,7 +327,10 @@ func (s *setup) await(ctx context.Context, runs func() bool) (done bool, err err
 
 // report prints the state of the cluster and the next commands, unless that state is about to change.
 func (s *setup) report(ctx context.Context) (done bool, _ error) {
+	wasQuiet := s.quiet
+	s.quiet = true                                                                  // this is one of many tries, and checkServers has warned
 	c, err := s.dial(context.WithValue(ctx, waiterKey{}, new(waiter)), forRequests) // its notice would advise --server
+	s.quiet = wasQuiet
 	if err != nil {
 		return false, nil
 	}

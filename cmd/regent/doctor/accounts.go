@@ -22,7 +22,7 @@ const sharedAccount = "$G"
 // Accounts checks that an app can't reach the account of the nodes. Without the app's connection, it
 // checks only the account of the nodes.
 func Accounts(ctx context.Context, nodes, app *nats.Conn, cluster bus.Cluster) Check {
-	const name, hint = "accounts", "give the cluster its own accounts, and move its records there. See docs/nats.md, One external server"
+	const name, hint = "accounts", "give the cluster its own accounts, and move its records there. First read docs/nats.md, If your servers already have streams"
 	ours := AccountOf(ctx, nodes)
 	switch {
 	case ours.ID == sharedAccount:

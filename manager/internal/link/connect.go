@@ -75,7 +75,7 @@ func Connect(ctx context.Context, a cred.Access, cluster string, r *roster.Roste
 	}
 	if c.Opts.Keyless {
 		log.Warn("no credentials are sent to the external NATS: anybody who reaches that server can act as a node",
-			"hint", "give the cluster its own accounts, and move its records there. See docs/nats.md, One external server")
+			"hint", "give the cluster its own accounts, and move its records there. First read docs/nats.md, If your servers already have streams")
 	}
 	if addr := bus.ClearText(c.NATS()); addr != "" {
 		log.Warn("the NATS server has no TLS: "+bus.ClearTextRisk, "server", addr, "hint", bus.ClearTextHint)

@@ -16,6 +16,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/micro"
 
+	"github.com/regent/regent/internal/policy/delivery"
 	"github.com/regent/regent/internal/policy/fault"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/config"
@@ -42,6 +43,10 @@ type ReloadReply struct {
 	Hashes config.Settings `json:"hashes"` // of the settings that the node used when the request came
 
 	Files *config.Survey `json:"files,omitempty"` // only with a new plan; an older node leaves it out
+
+	// Boot says what would keep the node from booting with its files. Only Details has the real causes. nil: no boot was tried.
+	Boot   *delivery.Trial `json:"boot,omitempty"`
+	Edited string          `json:"edited,omitempty"` // this file of the node differs from its copy of the last applied one
 }
 
 // PageReply says where the node's page is.

@@ -54,6 +54,7 @@ and then no file changes. The file that was applied before stays as cluster.yaml
 That needs the cookie, and "remote_apply: true" in the present file of each node.
 
 Without FILE, the command applies the files that you have copied to the machines yourself.
+It also refuses such a file if a node could not boot with it.
 
   - A distributed app starts if nobody has ever started it. If its unit already runs, the unit
     stops on all its machines, and starts on one.
@@ -101,13 +102,17 @@ func (f *applyFlags) apply(ctx context.Context, c *client) error {
 	}
 	f.showWarnings(f.localWarnings())
 	reloads := c.planReloads(ctx, answeringNodes(doc))
+	if err := refuseUnbootable(reloads); err != nil {
+		return withWayBack(err, reloads)
+	}
 	if err := showReloads(f.command, reloads, nodePlan.textForApply); err != nil {
-		return err
+		return withWayBack(err, reloads)
 	}
 	plan, err := decide(doc, reloads)
 	if err != nil {
 		return err
 	}
+	plan.Notes = append(plan.Notes, bootDoubts(reloads)...)
 	if err := f.showPlan(doc, plan); err != nil {
 		return err
 	}

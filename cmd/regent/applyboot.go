@@ -3,10 +3,12 @@ package main
 // This file shows what the nodes say about their next boot, and the warnings about the file.
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/regent/regent/cmd/regent/doctor"
 	"github.com/regent/regent/cmd/regent/nodefile"
 	"github.com/regent/regent/internal/policy/delivery"
 	"github.com/regent/regent/manager"
@@ -47,6 +49,69 @@ func refuseUntried(checks []checkedNode) error {
 	}
 	mergeEqualErrors(nodes, errs)
 	return changedNothing(joinErrors(errs))
+}
+
+// refuseUnbootable is for the files that are on the machines already.
+func refuseUnbootable(reloads []nodePlan) error {
+	var nodes []node.Name
+	var errs []error
+	for _, p := range reloads {
+		if p.Boot == nil {
+			continue
+		}
+		if refusal := p.Boot.Refusal(true); refusal != nil {
+			err := usage("apply on "+string(p.node), "%w", refusal).withHint("fix the file before that node restarts, and run the command again")
+			nodes, errs = append(nodes, p.node), append(errs, err)
+		}
+	}
+	mergeEqualErrors(nodes, errs)
+	return changedNothing(joinErrors(errs))
+}
+
+// bootDoubts returns a note for each node that could not try all of the files on its machine.
+func bootDoubts(reloads []nodePlan) (notes []string) {
+	var checks []checkedNode
+	for _, p := range reloads {
+		checks = append(checks, checkedNode{name: p.node, Answer: delivery.Answer{Boot: p.Boot}})
+	}
+	for i, causes := range untried(checks) {
+		if len(causes) > 0 {
+			notes = append(notes, fmt.Sprintf("before you restart %s, solve this, or its boot may fail: %s", checks[i].name, strings.Join(causes, "; ")))
+		}
+	}
+	return notes
+}
+
+// badFileStays tells the user that a refusal has not undone an edit in place.
+func badFileStays(n node.Name, path string) error {
+	restore := "sudo cp " + doctor.ShellWord(path+delivery.AppliedSuffix) + " " + doctor.ShellWord(path)
+	return failure("apply on "+string(n), "%s is the refused file, and the node would use it at its next boot. To restore the last applied file, run on %s: %s", path, n.Host(), restore)
+}
+
+// withWayBack adds to a refusal the nodes whose own file has caused it.
+func withWayBack(refusal error, reloads []nodePlan) error {
+	errs := []error{refusal}
+	for _, p := range reloads {
+		isBad := len(p.Errors) > 0 || p.Boot != nil && p.Boot.Refusal(true) != nil
+		if isBad && p.Edited != "" {
+			errs = append(errs, badFileStays(p.node, p.Edited))
+		}
+	}
+	return joinErrors(errs)
+}
+
+// withWayBack adds to a refusal the nodes that have the file in place already. The refusal may be nil.
+func (k *courier) withWayBack(refusal error, checks []checkedNode) error {
+	if refusal == nil {
+		return nil
+	}
+	errs := []error{refusal}
+	for _, n := range checks {
+		if path := n.BadEdit(k.file); path != "" {
+			errs = append(errs, badFileStays(n.name, path))
+		}
+	}
+	return joinErrors(errs)
 }
 
 // warnings returns each warning once. One that only some nodes have names these nodes.

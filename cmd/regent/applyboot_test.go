@@ -112,3 +112,34 @@ func TestOlderNodeNeedsTheFlagOnlyForKeysThatItCanNotTry(t *testing.T) {
 		}
 	}
 }
+
+func TestRefusedEditInPlaceNamesTheWayBack(t *testing.T) {
+	tell(t, remoteWeb, func(s *story) {
+		own := s.Nodes["n1@h"].File
+		good := s.read(own) + "# applied\n"
+		s.does("apply --yes "+s.write(own+".new", good), 0)
+		restore := "sudo cp " + own + delivery.AppliedSuffix + " " + own
+		const unbootable = "watchdog: /no/such/device\n"
+
+		if out := s.does("apply --yes "+s.write(own+".new", good+unbootable), 2); strings.Contains(out, "sudo cp") {
+			s.t.Errorf("no file of a node is bad:\n%s", out)
+		}
+		s.does("apply --yes "+s.write(own, good+unbootable), 2, "at its next boot", restore)
+		s.does("apply --yes", 2, "could not boot", "nothing was changed", "at its next boot", restore)
+		s.does("apply --yes "+s.write(own, good+"lease: [\n"), 1, "at its next boot", restore)
+		s.does("apply --yes", 2, "at its next boot", restore)
+
+		s.write(own, s.read(own+delivery.AppliedSuffix))
+		s.does("apply --yes", 0, "nothing to apply")
+		s.allHave(good)
+	})
+}
+
+func TestApplyWithoutFileNamesWhatItCouldNotTry(t *testing.T) {
+	tell(t, remoteWeb, func(s *story) {
+		for _, n := range s.Nodes {
+			s.write(n.File, strings.Replace(s.read(n.File), "sync: {", "sync: {mandatory: [n4@h], ", 1))
+		}
+		s.does("apply --yes", 0, "before you restart n1@h, solve this", "n4@h")
+	})
+}

@@ -133,10 +133,10 @@ func (f *applyFlags) propose(ctx context.Context, c *client, k *courier, nodes [
 		return checkedNode{a, n, err}
 	})
 	if err := k.refusals(checks); err != nil {
-		return p, err
+		return p, k.withWayBack(err, checks)
 	}
 	if err := refuseUntried(checks); err != nil && !f.allowUntried {
-		return p, err
+		return p, k.withWayBack(err, checks)
 	}
 	doc, err := f.statusWithQuorum(ctx, c)
 	if err != nil {
@@ -170,7 +170,7 @@ func (f *applyFlags) propose(ctx context.Context, c *client, k *courier, nodes [
 		}
 	}
 	if p.Plan, err = decide(doc, reloads); err != nil || !show {
-		return p, err
+		return p, k.withWayBack(err, checks)
 	}
 	shown := p.Plan
 	if len(replaced) > 0 {

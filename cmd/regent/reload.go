@@ -226,7 +226,7 @@ func (p *nodePlan) readDetails() {
 	}
 	var details service.ReloadReply
 	if body, err := manager.ReadConfigFile(p.Details); err == nil && json.Unmarshal(body, &details) == nil && details.Plan == p.Plan {
-		p.Changes, p.Errors, p.detailed = details.Changes, details.Errors, true
+		p.Changes, p.Errors, p.Boot, p.detailed = details.Changes, details.Errors, details.Boot, true
 	}
 }
 

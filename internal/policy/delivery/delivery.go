@@ -53,12 +53,22 @@ type Answer struct {
 	Files   *config.Survey  `json:"files,omitempty"`
 	Cookie  string          `json:"cookie,omitempty"`
 	InUse   config.Settings `json:"in_use,omitempty"`
+
+	Edited string `json:"edited,omitempty"` // the present file, if it has an error and the node has a copy of the last applied one
 }
 
 // Lacks reports whether the node must install a file. A file that was edited in place still needs its backup.
 func (a Answer) Lacks(file []byte) bool {
 	sum := Sum(file)
 	return a.Path != "" && (a.Present != sum || a.Applied != "" && a.Applied != sum)
+}
+
+// BadEdit returns the node's file if an edit in place has broken it, or has put the refused file there. Otherwise it returns "".
+func (a Answer) BadEdit(refused []byte) string {
+	if a.Present == Sum(refused) && a.Applied != "" && a.Applied != a.Present {
+		return a.Path
+	}
+	return a.Edited
 }
 
 // These suffixes make the names of the copies beside a file.

@@ -58,6 +58,15 @@ func (t Trial) Causes(untried bool, coming []Listener) (causes []string) {
 	return causes
 }
 
+// WithCause returns a copy in which each objection has this cause. The real ones may quote secrets.
+func (t Trial) WithCause(cause string) Trial {
+	t.Objections = slices.Clone(t.Objections)
+	for i := range t.Objections {
+		t.Objections[i].Cause = cause
+	}
+	return t
+}
+
 // Refusal returns the objections that the command may not overrule. That is all of them, unless it judges them itself.
 func (t Trial) Refusal(judges bool) error {
 	if causes := t.Causes(false, nil); len(causes) > 0 {

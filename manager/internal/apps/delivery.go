@@ -130,7 +130,9 @@ func (r *Reloader) read(file []byte) (o offer) {
 	}, time.LoadLocation)
 	if err != nil {
 		positions, _ := config.DescribeErrors(err) // a message may quote a secret, and this node may lack remote_apply
-		return refuse("correct the file on that machine", "the present file has an error: %s", positions[0])
+		o = refuse("correct the file on that machine", "the present file has an error: %s", positions[0])
+		o.answer.Edited = r.editedFile()
+		return o
 	}
 	name, accepts := delivery.Target(present, sums, file)
 	if !accepts && r.Hidden { // such a node has files of its own

@@ -48,6 +48,29 @@ func (f configFile) restoreSides(all sideFiles) error {
 	return errors.Join(errs...)
 }
 
+// editedFile returns the path of the node's file if it differs from the one that was applied last. Otherwise it returns "".
+func (r *Reloader) editedFile() string {
+	found := make(chan string, 1)
+	err := samehost.AwaitDisk(time.Second, func() error {
+		for _, name := range r.Agent.Config().Files() {
+			if f, err := findConfigFile(name); err == nil && f.isEdited() {
+				found <- f.path
+				return nil
+			}
+		}
+		return fs.ErrNotExist
+	})
+	if err != nil {
+		return ""
+	}
+	return <-found
+}
+
+func (f configFile) isEdited() bool {
+	last := f.readSide(delivery.AppliedSuffix)
+	return last != nil && !bytes.Equal(last, f.readSide(""))
+}
+
 // markApplied notes the content that the node takes. It can be repeated, also after a crash between its two writes.
 func (f configFile) markApplied(content []byte) error {
 	last := f.readSide(delivery.AppliedSuffix)

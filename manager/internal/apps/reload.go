@@ -279,7 +279,7 @@ func (r *Reloader) Serve(ctx context.Context, id string) (reply service.ReloadRe
 			reply.Failure, err = err.Error(), nil
 		}
 	} else if r.ReadConfig != nil {
-		r.show(&reply)
+		r.show(ctx, &reply)
 	}
 	reply.Changes = append([]config.Change{}, reply.Changes...)
 	for i := range reply.Changes {
@@ -301,7 +301,7 @@ func (r *Reloader) confirm(ctx context.Context, id string) ([]config.Change, err
 }
 
 // show puts a new plan into the reply. Values and error messages may quote secrets, so they go only into a file.
-func (r *Reloader) show(reply *service.ReloadReply) {
+func (r *Reloader) show(ctx context.Context, reply *service.ReloadReply) {
 	p := shownPlan{id: rand.Text(), from: r.Agent.Config()}
 	read := make(chan *config.Config, 1)
 	err := samehost.AwaitDisk(readFileMax, func() error {
@@ -322,6 +322,12 @@ func (r *Reloader) show(reply *service.ReloadReply) {
 	} else {
 		reply.Files = r.survey(r.withOwnJobs(p.files), plan)
 		reply.Files.ApplyPlan = p.id + byApply
+		if details.Boot = r.tryChanged(ctx, p.files, plan); details.Boot != nil {
+			reply.Boot = new(details.Boot.WithCause("the log of that node has the cause"))
+		}
+	}
+	if err != nil || len(plan.Changes) > 0 {
+		reply.Edited = r.editedFile()
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -333,6 +339,26 @@ func (r *Reloader) show(reply *service.ReloadReply) {
 	if !r.closed && len(details.Changes)+len(details.Errors) > 0 && samehost.AwaitDisk(time.Second, func() error { return os.WriteFile(path, body, 0o600) }) == nil {
 		reply.Details = path
 	}
+}
+
+// tryChanged tries a boot with the files, unless they only change apps that a reload applies.
+func (r *Reloader) tryChanged(ctx context.Context, files *config.Config, plan config.Reload) *delivery.Trial {
+	mayHarmBoot := func(c config.Change) bool { return c.Effect == config.NotApplied || !strings.HasPrefix(c.Key, "apps.") }
+	if r.TryBoot == nil || !slices.ContainsFunc(plan.Changes, mayHarmBoot) {
+		return nil
+	}
+	trial, err := r.TryBoot(ctx, files)
+	if err != nil {
+		trial.Refuse("%v", err)
+	}
+	for _, o := range trial.Objections {
+		if o.Awaits == (delivery.Listener{}) { // only the command knows whether another node will listen there
+			r.Runners.Log.Warn("reload: the next boot may fail with the present files", "cause", o.Cause)
+		} else {
+			r.Runners.Log.Info("reload: the next boot needs another node", "cause", o.Cause)
+		}
+	}
+	return &trial
 }
 
 // untouchedEvery is how often the node reads files that look as before, and that it agrees with.

@@ -19,19 +19,50 @@ func (r *Roster) URLsForContainers() []string {
 	if r.Server() != nil {
 		own = r.Self
 	}
-	return urlsForContainers(r.Seats(r.Get()), own, knownIPs, isOnThisMachine)
+	var ownIP string
+	if ip := r.ownIP.Load(); ip != nil {
+		ownIP = *ip
+	}
+	return urlsForContainers(r.Seats(r.Get()), own, ownIP, knownIPs, isOnThisMachine)
 }
 
-func urlsForContainers(seats []voters.Seat, own node.Name, ipsOf func(host string) []string, isHere func(ip string) bool) (urls []string) {
+// chooseOwnIP returns at most one address of this machine, for the certificate of a server that has a host name.
+// Containers use that address if the name means 127.0.1.1 here. The server then listens on all interfaces.
+func (r *Roster) chooseOwnIP(host string) []string {
+	if r.Listen != "" || host == "localhost" || net.ParseIP(host) != nil {
+		return nil
+	}
+	if ip := r.ownIP.Load(); ip != nil { // a running server has it in its certificate
+		return []string{*ip}
+	}
+	all, _ := net.InterfaceAddrs() // without an address, containers get the other voters
+	for _, a := range all {
+		if subnet, ok := a.(*net.IPNet); ok && subnet.IP.IsGlobalUnicast() {
+			ip := subnet.IP.String()
+			r.ownIP.Store(&ip)
+			return []string{ip}
+		}
+	}
+	return nil
+}
+
+func urlsForContainers(seats []voters.Seat, own node.Name, ownIP string, ipsOf func(host string) []string, isHere func(ip string) bool) (urls []string) {
+	var byOwnIP []string
 	for _, s := range seats {
 		ips := ipsOf(hostOf(s.Client))
 		switch {
 		case slices.ContainsFunc(ips, isLoopback): // on Debian, a machine's own name means 127.0.1.1
+			if _, port, _ := net.SplitHostPort(s.Client); s.Node == own && ownIP != "" && isHere(ownIP) {
+				byOwnIP = []string{"tls://" + net.JoinHostPort(ownIP, port)}
+			}
 		case s.Node == own && slices.ContainsFunc(ips, isHere): // behind NAT, the address may not lead back here
 			return []string{"tls://" + s.Client}
 		default:
 			urls = append(urls, "tls://"+s.Client)
 		}
+	}
+	if len(urls) > 0 && byOwnIP != nil { // without other machines, the server listens only on the loopback interface
+		return byOwnIP
 	}
 	return urls
 }

@@ -30,6 +30,7 @@ func (r *Roster) ServerOptions(a voters.Seat) (s embedded.Options) {
 		configured = config.Address(a)
 	}
 	s.Name, s.Hosts = string(r.Self), []string{a.Node.Host(), hostOf(a.Client), hostOf(a.Cluster)}
+	s.Hosts = append(s.Hosts, r.chooseOwnIP(hostOf(a.Client))...)
 	s.ClientAdvertise, s.ClusterAdvertise = a.Client, a.Cluster
 	if s.ClientListen = cmp.Or(r.Listen, configured.Client); s.ClientListen == "" {
 		s.ClientListen = OnAllInterfaces(a.Client)

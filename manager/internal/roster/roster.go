@@ -45,6 +45,8 @@ type Roster struct {
 	heard atomic.Pointer[voters.Heard]
 
 	machines atomic.Pointer[config.Config] // has only hosts and addresses; nil until a reload
+
+	ownIP atomic.Pointer[string] // see chooseOwnIP; nil: none
 }
 
 // New returns a roster that has only the guess.

@@ -251,6 +251,11 @@ type outcome struct {
 	err       error // after SIGTERM, why the stop has failed; otherwise why the unit has
 }
 
+// hasFinished reports whether a daemon has run, and its main process has exited with 0.
+func (o outcome) hasFinished() bool {
+	return !o.signalled && o.kind == Daemon && o.started && o.status == 0 && errors.Is(o.err, errStopped)
+}
+
 func (o outcome) exitCode() int {
 	switch {
 	case o.err == nil && !(o.signalled && o.kind == Job): // anybody may have sent the signal, so such a run is no success
@@ -259,7 +264,7 @@ func (o outcome) exitCode() int {
 		return exitCutShort
 	case !o.signalled && o.kind == Job && o.bySignal:
 		return 128 + o.status
-	case !o.signalled && o.kind == Daemon && o.started && o.status == 0 && errors.Is(o.err, errStopped):
+	case o.hasFinished():
 		return exitFinished
 	case !o.signalled && o.kind == Daemon && o.status == exitFinished: // a crash must not look like a clean end
 		return 1

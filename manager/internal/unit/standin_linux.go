@@ -52,6 +52,8 @@ func (in StandIn) Run(env []string, started func(pid int, failure string)) {
 	endJournal()
 	if _ = lock.Close(); !hasStarted {
 		started(0, cmp.Or(end.err, ctx.Err()).Error())
+	} else if end.hasFinished() {
+		fmt.Fprintln(os.Stderr, name, "has stopped without an error")
 	} else if end.err != nil {
 		fmt.Fprintln(os.Stderr, end.err)
 	}

@@ -117,9 +117,10 @@ apps:
 
 // A fault in the defaults is reported once, at its line, however many apps there are.
 func TestFaultsOfDefaults(t *testing.T) {
-	apps := "apps:\n"
+	var apps strings.Builder
+	apps.WriteString("apps:\n")
 	for i := range 30 {
-		apps += fmt.Sprintf("  app%d: {command: [x]}\n", i)
+		fmt.Fprintf(&apps, "  app%d: {command: [x]}\n", i)
 	}
 	for block, want := range map[string]string{
 		"command: [x]":                         "command can't be in defaults, because each app runs its own program",
@@ -136,7 +137,7 @@ func TestFaultsOfDefaults(t *testing.T) {
 		"health: {retries: 2}":                 "the default health.retries fits no app",
 		"failover_timeout: 1s":                 "it is for apps with the key nodes",
 	} {
-		c, err := Load(files{"f": threeMachines + "defaults: {" + block + "}\n" + apps}.read, "f")
+		c, err := Load(files{"f": threeMachines + "defaults: {" + block + "}\n" + apps.String()}.read, "f")
 		found, _ := err.(Diagnostics)
 		if err == nil {
 			found = c.Warnings

@@ -82,17 +82,17 @@ func (m *Machine) later(a *app) []*app {
 // any other reason takes precedence over a failed start.
 func (m *Machine) groupObstacle(a *app) (status.Standing, string) {
 	why, text := m.obstacle(a)
-	ofOthers := ""
+	var ofOthers strings.Builder
 	for _, b := range m.later(a) {
 		switch other, reason := m.obstacle(b); {
 		case other == "" || other == status.StandingDenied:
 		case why == "" || why == status.StandingFailed:
 			why, text = other, b.blame(reason)+b.furtherLacks(other)
 		case isLack(why) && isLack(other) && m.head(a) == a: // the status shows only the head's text
-			ofOthers += ". Also, " + b.blame(reason) + b.furtherLacks(other)
+			ofOthers.WriteString(". Also, " + b.blame(reason) + b.furtherLacks(other))
 		}
 	}
-	return why, text + a.furtherLacks(why) + ofOthers
+	return why, text + a.furtherLacks(why) + ofOthers.String()
 }
 
 // commandFollower passes a command for a follower on to the head. A restart type applies only to the

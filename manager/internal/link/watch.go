@@ -103,7 +103,7 @@ func (w *Watch) moveTo(ctx context.Context, to string) {
 func (w *Watch) leave(ctx context.Context, conn *bus.Conn, bad, to string) {
 	limited, cancel := context.WithTimeout(ctx, w.Lease.TTL)
 	defer cancel()
-	for try := 0; try < detour.MoveTries; try++ {
+	for range detour.MoveTries {
 		if d, ok := w.Conn.Access.InProcess.(*dialer); ok { // the connections of a former voter
 			d.wanted.Store(&to)
 		}

@@ -147,7 +147,7 @@ func checkParents(dir string) error {
 }
 
 // ParentsHint says what to do about an error of Parents.
-const ParentsHint = "choose a data directory whose parent directories only root or this user can write to"
+const ParentsHint = "choose a --data directory whose parent directories only root or this user can write to"
 
 // check returns an error if the file belongs to another user, or if others have one of these
 // rights.

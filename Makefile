@@ -297,8 +297,9 @@ compose-containerd: package $(COMPOSE_5) bin/debian-$(NEWER_DEBIAN) ## the same 
 	$(COMPOSE_TESTS) -root '$(CURDIR)/bin/debian-$(NEWER_DEBIAN)' -containerd
 
 # Needs Debian on amd64, with qemu-system-x86, busybox-static, iproute2, e2fsprogs and libedit2. The first run downloads a kernel and chrony.
-vm: ## tests that need a kernel of their own, in a virtual machine
-	go test ./tests/vm -v -count=1 -timeout 40m -vm $(TESTFLAGS)
+# The lab of two machines also needs root on Debian 12, /dev/net/tun, 3 GB of memory and 4 GB of disk. Its first run downloads a Debian.
+vm: ## tests that need a kernel of their own, in virtual machines
+	go test ./tests/vm -v -count=1 -timeout 90m -vm $(TESTFLAGS)
 
 # These four need what "make chaos" needs.
 # make soak DURATION=30m SEED=17

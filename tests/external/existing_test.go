@@ -5,6 +5,7 @@ package external
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -140,9 +141,23 @@ func TestOneServerBecomesThree(t *testing.T) {
 	one.Terminate()
 	servers := rig.StartServers(t, accounts)
 	url := servers[0].URL("")
-	cli("--no-context", "--server", url, "account", "restore", w.File("saved-old"))
+	// On a busy machine a restore can fail halfway. The next try refuses streams that exist.
+	restore := func(login, streams []string, command ...string) {
+		t.Helper()
+		wait.Seeing(t, "nats "+strings.Join(command, " "), func() (string, bool) {
+			r := rig.Run(t, w.Command(program, slices.Concat(login, command)...))
+			if r.Code == 0 {
+				return "", true
+			}
+			for _, stream := range streams {
+				rig.Run(t, w.Command(program, slices.Concat(login, []string{"stream", "rm", "--force", stream})...))
+			}
+			return r.Out + r.ErrOut, false
+		})
+	}
+	restore([]string{"--no-context", "--server", url}, []string{"ORDERS", "KV_settings"}, "account", "restore", w.File("saved-old"))
 	for _, stream := range []string{"KV_regent_default", "regent_default_events"} {
-		cli("--context", "nodes", "--server", url, "stream", "restore", w.File("saved/"+stream), "--replicas", "3")
+		restore([]string{"--context", "nodes", "--server", url}, []string{stream}, "stream", "restore", w.File("saved/"+stream), "--replicas", "3")
 	}
 	w.node("node1", "--server", rig.URLs(servers), "--start", app)
 

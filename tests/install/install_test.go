@@ -144,6 +144,7 @@ func TestInstall(t *testing.T) {
 	a.run(t, "sudo nft delete table inet shut")
 	a.awaits(t, "test $("+property("WatchdogTimestampMonotonic")+") -gt "+fed, "")
 	contains(t, p.follow(t, "5. Invite the others"), "2 of 3 voters are up", "ssh c sudo regent join", "quorum ok", "sudo regent start myapp")
+	a.awaits(t, "sudo test -e /etc/regent/cluster.yaml.applied", "") // the node writes it when it has its first lease
 	c.run(t, fmt.Sprintf(closePort, 4222))
 	a.refuses(t, "sudo regent init cluster.yaml", "", "regent@c runs, but 10.0.0.3:4222 does not answer")
 	c.run(t, "sudo nft delete table inet shut")

@@ -73,6 +73,13 @@ func readRecipe(t *testing.T, layer string) recipe {
 	return r
 }
 
+func TestTheRecipeForLVM(t *testing.T) {
+	l := newLab(t)
+	r := readRecipe(t, "LVM")
+	l.a.run(r.prepare)
+	r.losesNoRow(l)
+}
+
 func TestTheRecipeForLUKS(t *testing.T) {
 	l := newLab(t)
 	r := readRecipe(t, "LUKS")

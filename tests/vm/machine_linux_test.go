@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// machine is a virtual machine of the lab, with drbd-utils, lvm2, cryptsetup and a PostgreSQL that is not enabled.
+// machine is a virtual machine of the lab, with drbd-utils, lvm2 and cryptsetup.
 // Beside its root disk, it has /dev/disk/by-id/own and /dev/disk/by-id/shared, which both begin empty.
 // All disks survive a power loss. So does the text that a program has written to /dev/ttyS1: see [machine.said].
 type machine struct {

@@ -7,7 +7,7 @@ apt-get download -q debootstrap $(apt-cache depends linux-image-6.12-cloud-amd64
 dpkg-deb -x debootstrap_*.deb tool
 dpkg-deb -x linux-image-*.deb kernel
 DEBOOTSTRAP_DIR="$PWD/tool/usr/share/debootstrap" tool/usr/sbin/debootstrap --variant=minbase \
-	--include=systemd-sysv,udev,dbus,kmod,iproute2,procps,busybox-static,e2fsprogs,xfsprogs,drbd-utils,lvm2,cryptsetup-bin,postgresql \
+	--include=systemd-sysv,udev,dbus,kmod,iproute2,procps,busybox-static,e2fsprogs,xfsprogs,drbd-utils,lvm2,cryptsetup-bin \
 	bookworm root http://deb.debian.org/debian
 rm -rf root/var/cache/apt/archives/*.deb root/etc/hostname root/etc/resolv.conf
 : >root/etc/machine-id

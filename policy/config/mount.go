@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/regent/regent/internal/policy/drbd"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config/tree"
 )
@@ -135,6 +136,8 @@ func (d *decoder) mount(v tree.Value, what string) (m Mount) {
 		d.toleratef(v.At, "mount can't have the option %s without ro", m.skipsJournal()).Hint = "remove it. After a failover, the file system is damaged unless its journal is replayed"
 	case numberedDevice.MatchString(m.Device):
 		d.warnf(v.At, "mount: %s may be another disk on another machine, or after a reboot", tree.Clip(m.Device)).Hint = "use a name in /dev/disk/by-id, or UUID=…"
+	case strings.HasPrefix(m.Device, "/dev/drbd"):
+		d.warnf(v.At, "mount: %s: %s", tree.Clip(m.Device), drbd.Risk).Hint = drbd.WayOut
 	}
 	if m.Path = path.Clean(m.Path); m.Type == "auto" {
 		m.Type = ""

@@ -62,6 +62,17 @@ func TestOnlyNumberedDevicesGetAWarning(t *testing.T) {
 	}
 }
 
+func TestADRBDDeviceGetsAWarningAndStillLoads(t *testing.T) {
+	for device, want := range map[string]bool{
+		"/dev/drbd0": true, "/dev/drbd/by-res/db/0": true, "/dev/drbd_db": true, "/dev/mapper/drbd": false,
+	} {
+		c := yamlConfig(t, "apps: {a: {mount: {device: "+device+", path: /a}}}")
+		if got := strings.Contains(fmt.Sprint(c.Warnings), "does not support DRBD"); got != want || len(barsToReload(c)) > 0 {
+			t.Errorf("%s: the warnings are %v", device, c.Warnings)
+		}
+	}
+}
+
 func TestOversizedDisksAndProjectsGetAShortRefusal(t *testing.T) {
 	long, equal := strings.Repeat("x", 100_000), "{device: /"+strings.Repeat("x", 4000)+", path: /a},"
 	for _, c := range []struct{ keys, want string }{

@@ -39,6 +39,9 @@ const (
 	RemarkOtherDisk RemarkKind = "other_disk" // the node sees another file system on the app's device than the owner
 	RemarkPortTaken RemarkKind = "port_taken" // another program has a port on which the app listens on its owner
 
+	RemarkDRBD       RemarkKind = "drbd"        // the machine has a DRBD device, which regent does not support
+	RemarkDRBDBehind RemarkKind = "drbd_behind" // a DRBD device is disconnected, is catching up, or lacks a disk
+
 	RemarkStray     RemarkKind = "stray"     // containers or other work of the app may run without regent, and the node does not stop that
 	RemarkContainer RemarkKind = "container" // a container of the app is unhealthy or paused, or Docker does not tell
 	RemarkStopped   RemarkKind = "stopped"   // the node has stopped containers that ran without regent

@@ -21,7 +21,6 @@
 //   - Package local has two nodes, and a local app that becomes distributed.
 //   - Package evidence has two nodes, and a record that loses its owner.
 //   - Package cleanup has a node, its warden, and a group whose cleanups must end within the lease.
-//   - Package drbd has two sides of a DRBD resource, and runs the real rules of docs/dev/drbd.md.
 //
 // Package singleton models another protocol, that of docs/dev/singleton.md. Its own comment says what it leaves out.
 //

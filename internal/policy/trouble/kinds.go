@@ -87,6 +87,8 @@ const (
 	Unstarted    Kind = "unstarted"
 	DiskFull     Kind = "disk_full"
 	OtherDisk    Kind = "other_disk"
+	DRBD         Kind = "drbd"
+	DRBDBehind   Kind = "drbd_behind"
 	PortTaken    Kind = "port_taken"
 	Stray        Kind = "stray"
 	Container    Kind = "container"
@@ -185,6 +187,8 @@ var Table = []Row{
 	{Kind: Unstarted, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "a node has stopped the unit that ran before, and nobody has started its app"},
 	{Kind: DiskFull, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "a disk of an app has no room"},
 	{Kind: OtherDisk, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "a node sees another file system on an app's device than the owner"},
+	{Kind: DRBD, Level: Notice, Topic: appsOfNode, Meaning: "a machine has a DRBD device, which regent does not support"},
+	{Kind: DRBDBehind, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "a DRBD device is disconnected, is catching up, or lacks a disk"},
 	{Kind: PortTaken, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "another program has a port of an app on a standby"},
 	{Kind: Stray, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "containers or other work of an app may run without regent"},
 	{Kind: Container, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "a container is unhealthy or paused, or Docker does not tell"},

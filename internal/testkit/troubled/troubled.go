@@ -171,6 +171,8 @@ var examples = map[trouble.Kind]func(cluster){
 	trouble.Unstarted:    remark(status.RemarkUnstarted),
 	trouble.DiskFull:     remark(status.RemarkDiskFull),
 	trouble.OtherDisk:    remark(status.RemarkOtherDisk),
+	trouble.DRBD:         remark(status.RemarkDRBD),
+	trouble.DRBDBehind:   remark(status.RemarkDRBDBehind),
 	trouble.PortTaken:    remark(status.RemarkPortTaken),
 	trouble.Stray:        remark(status.RemarkStray),
 	trouble.Container:    remark(status.RemarkContainer),

@@ -163,6 +163,7 @@ func (r *Reloader) WatchProblems(ctx context.Context, clock agent.Clock) {
 	go r.watchForeignMounts(ctx)
 	go r.watchStorage(ctx)
 	go r.watchFileSystems(ctx)
+	go r.watchDRBD(ctx)
 	nextRound, looks := time.Now().Add(standbyEvery), slowLooks{}
 	for pause := suspectEvery; bus.SleepToBeat(ctx, pause); {
 		begun, report, used := time.Now(), machine.ProgramsChecked{Began: clock.Now()}, r.Agent.Config()

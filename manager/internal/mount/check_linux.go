@@ -65,9 +65,6 @@ var examinations singleflight.Group
 // errUnread says that an examination has found no fault, but has left the device closed.
 var errUnread = errors.New("the device was not read")
 
-// isDRBD reports whether only the node that mounts a device may open it. DRBD promotes no node while a peer reads.
-func isDRBD(device uint64) bool { return unix.Major(device) == 147 }
-
 func examineWithin(limit time.Duration, m config.Mount) (volume, error) {
 	select {
 	case r := <-examinations.DoChan(fmt.Sprint(m), func() (any, error) { return examine(m) }):
@@ -127,6 +124,9 @@ func (v *volume) probe() (tags map[string]string, err error) {
 		return nil, errUnread
 	}
 	head, err := readHead(v.File)
+	if isDRBD(v.Number) && errors.Is(err, unix.EMEDIUMTYPE) {
+		return nil, unseenError{fmt.Errorf("%s is not primary, and regent does not support DRBD. Put the app's data on a shared disk or under copy_every", v.Device)}
+	}
 	if err != nil {
 		return nil, unseenError{fmt.Errorf("can't read the device %s: %w. Connect the disk to this machine", v.Device, err)}
 	}
@@ -141,18 +141,25 @@ func (v *volume) probe() (tags map[string]string, err error) {
 	return tags, cmp.Or(head.refuse(v.Mount, tags["TYPE"]), err)
 }
 
+// udevLink returns the link that udev makes for a tag. It leaves a path as it is.
+func udevLink(device string) string {
+	if filepath.IsAbs(device) {
+		return device
+	}
+	tag, value, _ := strings.Cut(device, "=")
+	return "/dev/disk/by-" + strings.ToLower(tag) + "/" + strings.Trim(value, `"`)
+}
+
 // locate returns the file of a device. For a tag it prefers udev's link, which knows about multipath.
 func locate(device string) (string, error) {
-	file := device
-	if tag, value, _ := strings.Cut(device, "="); !filepath.IsAbs(device) {
-		if file = "/dev/disk/by-" + strings.ToLower(tag) + "/" + strings.Trim(value, `"`); numberOf(file) == 0 {
-			var err error
-			if file, err = blkid("-c", os.DevNull, "-o", "device", "-t", device); err != nil {
-				return "", err
-			}
-			if all := strings.Fields(file); len(all) > 1 {
-				return "", fmt.Errorf("several devices have %s: %s. Name one by its path", device, strings.Join(all, ", "))
-			}
+	file := udevLink(device)
+	if !filepath.IsAbs(device) && numberOf(file) == 0 {
+		var err error
+		if file, err = blkid("-c", os.DevNull, "-o", "device", "-t", device); err != nil {
+			return "", err
+		}
+		if all := strings.Fields(file); len(all) > 1 {
+			return "", fmt.Errorf("several devices have %s: %s. Name one by its path", device, strings.Join(all, ", "))
 		}
 	}
 	if _, err := os.Stat(file); err != nil {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"log/slog"
 
+	"github.com/regent/regent/internal/policy/drbd"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
@@ -49,6 +50,12 @@ func LacksMMP(config.Mount) bool { return false }
 
 // UUID finds nothing on this system.
 func UUID(config.Mount) string { return "" }
+
+// DRBDDevices finds nothing on this system.
+func DRBDDevices() drbd.Devices { return nil }
+
+// LiesOn finds nothing on this system.
+func LiesOn(config.Mount, drbd.Device) bool { return false }
 
 // Lookout finds nothing on this system.
 type Lookout struct{}

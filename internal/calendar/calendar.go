@@ -48,9 +48,6 @@ func (zones Zones) Find(name string) (*time.Location, error) {
 	return nil, &Error{fmt.Sprintf("unknown time zone %.60q", name), hint}
 }
 
-// Zone returns the time zone.
-func (c Calendar) Zone() *time.Location { return c.zone }
-
 // A change of the clocks by this much is no daylight saving: all jobs follow the clock.
 const correction = 3 * time.Hour
 

@@ -117,7 +117,7 @@ func TestNextAgreesWithADaemonThatWakesEachMinute(t *testing.T) {
 			if err != nil {
 				t.Fatal(e.text, err)
 			}
-			_, change := time.Date(2024+r.IntN(20), time.Month(1+r.IntN(12)), 15, 0, 0, 0, 0, cal.Zone()).ZoneBounds()
+			_, change := time.Date(2024+r.IntN(20), time.Month(1+r.IntN(12)), 15, 0, 0, 0, 0, cal.zone).ZoneBounds()
 			change = change.Truncate(time.Minute)
 			last, end := change.Add(-30*time.Hour), change.Add(30*time.Hour)
 			for _, want := range e.runs(last, end) {

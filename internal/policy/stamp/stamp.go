@@ -8,6 +8,7 @@
 package stamp
 
 import (
+	"strings"
 	"time"
 
 	"github.com/regent/regent/policy"
@@ -91,3 +92,9 @@ type FileID struct {
 	Inode uint64 `json:"inode,omitempty"`
 	Born  int64  `json:"born,omitempty"` // in Unix nanoseconds
 }
+
+// FilePrefix begins the names of stamps, and of all else that regent puts into or beside the data.
+const FilePrefix = ".regent-stamp-"
+
+// IsData reports whether a name in the top directory is the app's.
+func IsData(name string) bool { return name != "lost+found" && !strings.HasPrefix(name, FilePrefix) }

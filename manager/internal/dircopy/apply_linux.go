@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/internal/policy/stamp"
 )
 
 type applier struct {
@@ -209,7 +211,7 @@ func (a *applier) openAside() error {
 	date := a.time.UTC().Format("2006-01-02T150405.000Z")
 	path := filepath.Join(filepath.Dir(target), fmt.Sprintf("%.50s.set-aside-%s", filepath.Base(target), date))
 	if a.inside {
-		path = filepath.Join(target, ownPrefix+string(a.keeper.app)+".set-aside-"+date)
+		path = filepath.Join(target, stamp.FilePrefix+string(a.keeper.app)+".set-aside-"+date)
 	}
 	if all := a.keeper.Aside(); !slices.Contains(all, path) {
 		if err := save(a.keeper.file(asideFile), append(all, path)); err != nil {

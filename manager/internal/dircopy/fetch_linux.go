@@ -11,6 +11,7 @@ import (
 
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/disk"
+	"github.com/regent/regent/internal/policy/stamp"
 	"github.com/regent/regent/policy"
 )
 
@@ -93,7 +94,7 @@ func (k *Keeper) fetchAll(t *talk, r Request, m *meter, result *Fetched) error {
 			unique:   target.Unique, ownStamp: target.OwnStamp, until: target.Until, numericIDs: r.NumericIDs,
 			change: change{Path: target.Path},
 		}
-		err = f.run(ownPrefix + string(k.app))
+		err = f.run(stamp.FilePrefix + string(k.app))
 		s.close()
 		if err != nil {
 			return about(target.Path, err)

@@ -19,9 +19,11 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/internal/policy/stamp"
 )
 
-const stampName = ownPrefix + "web"
+const stampName = stamp.FilePrefix + "web"
 
 // pair is a holder and a standby. Scripts know their directories as $S and $T.
 type pair struct {
@@ -187,7 +189,7 @@ func (p *pair) describe(root string) map[string]string {
 	buffer := make([]byte, 4096)
 	p.must(filepath.Walk(root+"/", func(path string, info fs.FileInfo, err error) error {
 		name := path[len(root)+1:]
-		if first, _, _ := strings.Cut(name, "/"); err != nil || !isData(first) {
+		if first, _, _ := strings.Cut(name, "/"); err != nil || !stamp.IsData(first) {
 			return err
 		}
 		s := info.Sys().(*syscall.Stat_t)

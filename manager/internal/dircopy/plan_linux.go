@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/internal/policy/stamp"
 )
 
 // ownFiles lists the target.
@@ -35,11 +37,11 @@ func (f *fetch) ownFiles(add func(entry) error) error {
 // recordOwnFiles makes a record for a former owner: what is no newer than its stamp has reached the next owner.
 // That must be noted before a copy changes the ctimes.
 func (f *fetch) recordOwnFiles(stampName string) error {
-	stamp, err := f.target.root.stat(stampName)
-	if err != nil || !stamp.isRegular() || f.unique {
+	own, err := f.target.root.stat(stampName)
+	if err != nil || !own.isRegular() || f.unique {
 		return err
 	}
-	covered := stamp.mtime
+	covered := own.mtime
 	if f.until != 0 {
 		covered = min(covered, f.until.UTC().UnixNano())
 	}
@@ -127,7 +129,7 @@ func fitsAfter(lastDir string, e entry) bool {
 	case name == "" || name == "." || name == ".." || strings.Contains(name, "\x00"):
 		return false
 	case parent == top:
-		return name == e.path && isData(name)
+		return name == e.path && stamp.IsData(name)
 	}
 	return parent == lastDir || isBelow(lastDir, parent)
 }

@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/policy/stamp"
 )
 
 // goodRsync is the program that has last passed Check.
@@ -73,7 +74,7 @@ refuse options = * !links !perms !times !owner !group !D !devices !specials !har
 	if s.TopOnly {
 		config += "exclude = /*\n"
 	} else {
-		config += "exclude = /" + ownPrefix + "* /lost+found\n"
+		config += "exclude = /" + stamp.FilePrefix + "* /lost+found\n"
 	}
 	if os.Geteuid() != 0 {
 		return config + "use chroot = no\n"

@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/internal/policy/stamp"
 )
 
 // The directories in a work directory.
@@ -62,7 +64,7 @@ func (k *Keeper) openSite(path string, create bool) (*site, error) {
 	if err != nil {
 		return nil, err
 	}
-	name := ownPrefix + string(k.app) + ".copy-" + digest(path)
+	name := stamp.FilePrefix + string(k.app) + ".copy-" + digest(path)
 	return &site{lists: k.listsOf(path), workName: name, target: tree{root: root}, work: noDir, opened: []dir{root}}, nil
 }
 

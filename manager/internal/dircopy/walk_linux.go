@@ -2,22 +2,17 @@ package dircopy
 
 import (
 	"errors"
-	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
-)
 
-// ownPrefix begins the names of stamps, and of all else that regent puts into or beside the data.
-const ownPrefix = ".regent-stamp-"
+	"github.com/regent/regent/internal/policy/stamp"
+)
 
 // tick is how far the time of a file may lag behind the clock.
 const tick = 10 * time.Millisecond
 
 var errMount = errors.New("a mount point or a subvolume inside the data can't be copied. Mount it outside the data")
-
-// isData reports whether a name in the top directory is the app's.
-func isData(name string) bool { return name != "lost+found" && !strings.HasPrefix(name, ownPrefix) }
 
 // found is a file that a walk has reached.
 type found struct {
@@ -59,7 +54,7 @@ func (w *walker) children(d dir, prefix string) error {
 		w.stirred = true
 	}
 	for _, name := range names {
-		if prefix == "" && !isData(name) {
+		if prefix == "" && !stamp.IsData(name) {
 			continue
 		}
 		if err := w.child(d, name, prefix+name); err != nil {

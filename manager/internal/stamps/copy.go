@@ -90,8 +90,8 @@ func (st *Stamper) Touch(ctx context.Context, app policy.App, dirs []Dir, starte
 // touchMax keeps a disk that hangs from delaying the end of an instance.
 const touchMax = 100 * time.Millisecond
 
-// FileName returns the name of an app's stamp.
-func FileName(app policy.App) string { return filePrefix + string(app) }
+// FileName returns the name of an app's stamp. It has the name of the app, because several apps may use one directory.
+func FileName(app policy.App) string { return stamp.FilePrefix + string(app) }
 
 // TextForCopy returns the content of that file in a copy, or nil if the directory must stay empty.
 func TextForCopy(e stamp.Entry) ([]byte, error) {

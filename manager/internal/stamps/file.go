@@ -10,7 +10,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 	"syscall"
 	"time"
 
@@ -20,9 +19,6 @@ import (
 
 // This file reads and writes the stamp in a directory. The directory belongs to the app, which may put anything in
 // the place of the stamp. All calls may hang.
-
-// filePrefix is followed by the name of the app, because several apps may use one directory.
-const filePrefix = ".regent-stamp-"
 
 // sizeMax limits the bytes of a stamp.
 const sizeMax = 4 << 10
@@ -54,7 +50,7 @@ type opened struct {
 
 // open reads the directory. Close the result.
 func (d Dir) open(ctx context.Context, app policy.App) *opened {
-	o := &opened{Found: stamp.Found{Name: d.Name, Mount: d.Mount, MaxLag: d.MaxLag, Late: d.Late, Kept: d.Kept}, file: filePrefix + string(app)}
+	o := &opened{Found: stamp.Found{Name: d.Name, Mount: d.Mount, MaxLag: d.MaxLag, Late: d.Late, Kept: d.Kept}, file: FileName(app)}
 	path, err := d.Locate(ctx)
 	if err != nil {
 		o.Unreadable, o.OutOfSight, o.late = err.Error(), true, errors.Is(err, ErrLate)
@@ -114,14 +110,11 @@ func (o *opened) read(path string) (err error) {
 		names, err := dir.Readdirnames(1)
 		if o.Empty = err == io.EOF; o.Empty {
 			return nil
-		} else if err != nil || isData(names[0]) {
+		} else if err != nil || stamp.IsData(names[0]) {
 			return err
 		}
 	}
 }
-
-// isData reports whether a name in the top directory is the app's.
-func isData(name string) bool { return name != "lost+found" && !strings.HasPrefix(name, filePrefix) }
 
 // readStamp returns no stamp for a file that no node has written. It sets Original and Copied.
 func (o *opened) readStamp() (none stamp.Stamp, _ error) {

@@ -191,7 +191,7 @@ func (st *Stamper) CheckChange(ctx context.Context, app policy.App, dirs []Dir) 
 	} else if report.Fault != fault.WrongData {
 		return errors.New(report.Problem)
 	}
-	return fmt.Errorf("%s. If the new directory replaces another one, put the app's data and the file %s%s there first", report.Problem, filePrefix, app)
+	return fmt.Errorf("%s. If the new directory replaces another one, put the app's data and the file %s there first", report.Problem, FileName(app))
 }
 
 // IsLastOwner reports whether the record names this node and no other, as far as this node has seen it.

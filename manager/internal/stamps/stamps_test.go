@@ -113,7 +113,7 @@ func (s *site) check(err error) {
 	}
 }
 
-func (h *host) file() string { return filepath.Join(h.path, filePrefix+"db") }
+func (h *host) file() string { return filepath.Join(h.path, FileName("db")) }
 
 // restart starts the app in the site's latest epoch.
 func (h *host) restart() (stop func(), err error) {

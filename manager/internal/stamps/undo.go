@@ -59,7 +59,7 @@ func (o *opened) hashNames() (none [sha256.Size]byte, _ error) {
 	} else if len(names) == namesMax {
 		return none, errors.New("too many files")
 	}
-	names = slices.DeleteFunc(names, func(name string) bool { return !isData(name) })
+	names = slices.DeleteFunc(names, func(name string) bool { return !stamp.IsData(name) })
 	slices.Sort(names)
 	return sha256.Sum256([]byte(strings.Join(names, "/"))), nil
 }
@@ -82,9 +82,9 @@ func (o *opened) checkUnchanged(ctx context.Context, b baseline) error {
 		switch {
 		case err != nil || path == ".":
 			return err
-		case !isData(path) && entry.IsDir():
+		case !stamp.IsData(path) && entry.IsDir():
 			return fs.SkipDir
-		case !isData(path):
+		case !stamp.IsData(path):
 			return nil
 		}
 		info, err := entry.Info()

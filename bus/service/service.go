@@ -22,6 +22,7 @@ import (
 	"github.com/nats-io/nats.go/micro"
 
 	"github.com/regent/regent/bus"
+	"github.com/regent/regent/internal/policy/loginrate"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/node"
@@ -35,12 +36,8 @@ const serviceName = "regent"
 const (
 	parallelMax      = 256    // running requests
 	loginParallelMax = 64     // running requests of one login
-	statusPerSecond  = 100    // per login
 	pendingMax       = 10_000 // unread requests of logins; further ones are lost
 )
-
-// CommandsPerSecond is how many commands with one verb a node accepts from one login.
-const CommandsPerSecond = 10
 
 // Options configure a Service. All fields except External are required.
 type Options struct {
@@ -251,12 +248,12 @@ func (s *Service) receiveFromLogin(verb string, m *nats.Msg) {
 }
 
 func (s *Service) limitRate(q quota) error {
-	limit := CommandsPerSecond
+	limit := loginrate.Commands
 	switch q.verb {
 	case VerbRecord: // only people with the cookie can send this verb; a limit would leave commands out of the history
 		return nil
 	case VerbStatus, VerbLogs:
-		limit = statusPerSecond
+		limit = loginrate.Status
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/internal/policy/loginrate"
 	"github.com/regent/regent/internal/testkit/bubble"
 	"github.com/regent/regent/internal/testkit/virtual/nodes"
 	"github.com/regent/regent/manager"
@@ -167,7 +168,7 @@ func TestBatchOfALogin(t *testing.T) {
 				}
 				commands := map[string]int{}
 				for _, second := range seconds.take() {
-					if commands[second]++; commands[second] > service.CommandsPerSecond {
+					if commands[second]++; commands[second] > loginrate.Commands {
 						t.Fatalf("a node would refuse command %d of one second", commands[second])
 					}
 				}

@@ -11,7 +11,7 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/internal/policy/delivery"
 	"github.com/regent/regent/manager/internal/link"
-	"github.com/regent/regent/manager/run/warden"
+	"github.com/regent/regent/manager/internal/watchdog"
 )
 
 // checkBoot is the check of a node's options and files, for New and for tryBoot. It completes the options.
@@ -122,7 +122,7 @@ func sameAccess(a, b Access) bool {
 
 func (n *Node) tryGuard(_ context.Context, b *nextBoot) {
 	if path := b.opts.Config.Watchdog; path != "" {
-		if err := warden.TryWatchdog(path, n.opts.Config.Watchdog); err != nil {
+		if err := watchdog.Try(path, n.opts.Config.Watchdog); err != nil {
 			b.Refuse("watchdog %s: %v", path, err)
 		}
 	}

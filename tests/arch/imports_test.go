@@ -34,7 +34,8 @@ var folders = []folder{
 	{"embedded/...", "serves: a NATS server inside the binary", []string{"policy/node", "bus/cred", "internal/resolve", "internal/relay"}},
 	{"manager/internal/firstprocess", "keeps a program from being process 1 of a container", nil},
 	{"manager/internal/leaseclock", "measures leases with a clock that no time service changes", []string{"internal/virtualtime"}},
-	{"manager/run/...", "starts and ends apps, and proves that processes are gone", []string{"policy/...", "bus/proc", "manager/internal/leaseclock"}},
+	{"manager/internal/watchdog", "examines a watchdog device without turning it on", nil},
+	{"manager/run/...", "starts and ends apps, and proves that processes are gone", []string{"policy/...", "bus/proc", "manager/internal/leaseclock", "manager/internal/watchdog"}},
 	{"manager/internal/halfopen", "probes a port without a connection that the server sees", nil},
 	{"manager/internal/packages", "tells whether a package manager is at work", nil},
 	{"manager/internal/lacks", "keeps all that a machine lacks for an app in one error", nil},
@@ -110,7 +111,7 @@ var libraries = map[string][]string{
 	"github.com/synadia-io/orbit.go/...":       {"cmd/regent", "kv"},
 	"golang.org/x/crypto/argon2":               {"bus/cred"},
 	"golang.org/x/net/proxy":                   {"bus"},
-	"golang.org/x/sys/unix":                    {"manager/run/...", "manager/internal/firstprocess", "manager/internal/leftover", "manager/internal/stamps", "manager/internal/dircopy", "manager/internal/systemd", "manager/internal/unit", "manager/internal/compose", "manager/internal/floatingip", "manager/internal/mount", "manager/internal/leaseclock", "manager/internal/carrier", "cmd/regent/..."},
+	"golang.org/x/sys/unix":                    {"manager/run/...", "manager/internal/watchdog", "manager/internal/firstprocess", "manager/internal/leftover", "manager/internal/stamps", "manager/internal/dircopy", "manager/internal/systemd", "manager/internal/unit", "manager/internal/compose", "manager/internal/floatingip", "manager/internal/mount", "manager/internal/leaseclock", "manager/internal/carrier", "cmd/regent/..."},
 	"golang.org/x/time/rate":                   {"manager/internal/copies"},
 	"golang.org/x/term":                        {"cmd/regent"},
 

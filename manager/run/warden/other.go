@@ -13,9 +13,6 @@ func Main(Connect) {}
 
 func openWatchdog(Options) (*os.File, error) { return nil, ErrNone }
 
-// TryWatchdog fails on this system.
-func TryWatchdog(path, held string) error { return ErrNone }
-
 func startProcess(*feeder) (*os.Process, samehost.Group, *os.File, error) {
 	return nil, samehost.Group{}, nil, ErrNone
 }

@@ -4,6 +4,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/regent/regent/manager/internal/watchdog"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy/proof"
 )
@@ -15,11 +16,7 @@ import (
 //   - A node that stops turns it off. If the node dies, the warden turns it off when the node and its
 //     distributed apps are gone.
 
-const (
-	feed       = "."
-	magicClose = "V" // Linux turns a watchdog off if this was the last write before the device is closed
-	feedEvery  = 500 * time.Millisecond
-)
+const feedEvery = 500 * time.Millisecond
 
 // feeder writes to a watchdog device regularly, from its own goroutine, so that the watchdog doesn't
 // reset the machine. A nil feeder does nothing.
@@ -40,14 +37,14 @@ func (f *feeder) run() {
 	tick := time.Tick(feedEvery)
 	for deadline, open := <-f.deadlines; open; {
 		if proof.MayFeed(samehost.Boottime(), deadline) {
-			write(f.device, feed)
+			write(f.device, watchdog.Feed)
 		}
 		select {
 		case deadline, open = <-f.deadlines:
 		case <-tick:
 		}
 	}
-	write(f.device, magicClose)
+	write(f.device, watchdog.MagicClose)
 	_ = f.device.Close()
 	close(f.off)
 }

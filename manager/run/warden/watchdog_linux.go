@@ -6,12 +6,11 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
-	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/manager/internal/watchdog"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy"
 )
@@ -27,7 +26,7 @@ func openWatchdog(o Options) (*os.File, error) {
 		return nil, fmt.Errorf("process %d of %s is left from before the restart of this node, and survives SIGKILL. Reboot this machine", left[0].Survivor(), left[0].App)
 	}
 	path := o.Node.Watchdog
-	settings, err := findWatchdog(path)
+	settings, err := watchdog.Find(path)
 	switch {
 	case err != nil:
 		return nil, err
@@ -38,74 +37,6 @@ func openWatchdog(o Options) (*os.File, error) {
 	return os.OpenFile(path, os.O_RDWR|os.O_APPEND|unix.O_NONBLOCK, 0)
 }
 
-var errNoWatchdog = errors.New("this is not a watchdog device")
-
-// findWatchdog checks a watchdog without opening it. It returns the device's directory in /sys, or "" for the file of a dry run.
-func findWatchdog(path string) (settings string, _ error) {
-	var stat unix.Stat_t
-	if err := unix.Stat(path, &stat); err != nil {
-		return "", fmt.Errorf("%w. If this machine has no watchdog, run: modprobe softdog", err)
-	}
-	switch kind := stat.Mode & unix.S_IFMT; {
-	case kind == unix.S_IFIFO, kind == unix.S_IFREG && hasOnlyFeeds(path):
-		return "", nil
-	case kind != unix.S_IFCHR:
-		return "", errNoWatchdog
-	}
-	number := uint64(stat.Rdev)
-	settings = fmt.Sprintf("/sys/dev/char/%d:%d", unix.Major(number), unix.Minor(number))
-	if number == unix.Mkdev(10, 130) { // /dev/watchdog is a second name of the first watchdog
-		settings = "/sys/class/watchdog/watchdog0"
-	}
-	if text, _ := os.ReadFile(settings + "/nowayout"); string(text) == "1\n" {
-		return "", errors.New("it can't be turned off, so every stop of the node would reset the machine. Load its driver with nowayout=0")
-	}
-	return settings, nil
-}
-
-// TryWatchdog returns why a node could not boot with a watchdog. It does not open the device, because that would turn it on.
-// held is the watchdog that the node has now, if any.
-func TryWatchdog(path, held string) error {
-	settings, err := findWatchdog(path)
-	if err != nil || path == held {
-		return err
-	}
-	if unix.Access(path, unix.W_OK) != nil {
-		return errWatchdogDenied(path)
-	}
-	if settings == "" {
-		return nil
-	}
-	if class, _ := os.Readlink(settings + "/subsystem"); filepath.Base(class) != "watchdog" {
-		return errNoWatchdog
-	}
-	if state, _ := os.ReadFile(settings + "/state"); string(state) == "active\n" && held == "" {
-		return errWatchdogBusy(path)
-	}
-	return nil
-}
-
-func errWatchdogBusy(path string) error {
-	return fmt.Errorf("another program uses it, such as systemd or another node. Run: fuser -v %s", path)
-}
-
-func errWatchdogDenied(path string) error {
-	return fmt.Errorf("permission denied. Run as root: chown %d %s", os.Geteuid(), path)
-}
-
-// hasOnlyFeeds reports whether a file begins only with the characters that a feeder writes. A dry run
-// uses a regular file as the watchdog, and this check keeps it from writing into an unrelated file.
-func hasOnlyFeeds(path string) bool {
-	f, err := os.Open(path)
-	if err != nil {
-		return false
-	}
-	defer func() { _ = f.Close() }()
-	start := make([]byte, 64)
-	n, _ := f.Read(start)
-	return strings.Trim(string(start[:n]), feed+magicClose) == ""
-}
-
 func openDevice(path string) (*os.File, error) {
 	device, err := os.OpenFile(path, os.O_WRONLY, 0)
 	for begin := time.Now(); errors.Is(err, unix.EBUSY) && time.Since(begin) < startMax; { // the previous warden may still have the device open
@@ -114,9 +45,9 @@ func openDevice(path string) (*os.File, error) {
 	}
 	switch {
 	case errors.Is(err, unix.EBUSY):
-		return nil, errWatchdogBusy(path)
+		return nil, watchdog.Busy(path)
 	case errors.Is(err, fs.ErrPermission):
-		return nil, errWatchdogDenied(path)
+		return nil, watchdog.Denied(path)
 	case err != nil:
 		return nil, err
 	}
@@ -132,7 +63,7 @@ func openDevice(path string) (*os.File, error) {
 	}
 	got, err := unix.IoctlGetUint32(fd, unix.WDIOC_GETTIMEOUT)
 	if cmp.Or(setErr, err) != nil || int(got) > want || info.Options&unix.WDIOF_MAGICCLOSE == 0 {
-		write(device, magicClose)
+		write(device, watchdog.MagicClose)
 		_ = device.Close()
 		return nil, fmt.Errorf("it can't reset the machine within %v after the node is killed. To get another watchdog, run: modprobe softdog", policy.WatchdogTimeout)
 	}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/service"
-	"github.com/regent/regent/manager/remote"
+	"github.com/regent/regent/internal/opinion"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -16,7 +16,7 @@ import (
 // bestStatus prefers the status of a node that has the store. If it finds none within AskMax, the first answer stands.
 func (c *client) bestStatus(ctx context.Context) (*status.Document, error) {
 	first, err := c.statusOfAnyServer(ctx)
-	if err != nil || remote.HasStore(first) {
+	if err != nil || opinion.HasStore(first) {
 		return first, err
 	}
 	better := c.secondOpinion(ctx, first)
@@ -66,7 +66,7 @@ func (c *client) secondOpinion(ctx context.Context, first *status.Document) *sta
 		}
 	}
 	var asking sync.WaitGroup
-	asking.Go(func() { offer(c.remote().StatusWithStore(ctx, first)) })
+	asking.Go(func() { offer(opinion.Second(ctx, c.svc, first)) })
 	if servers := c.conn.Servers(); len(servers) > 1 {
 		for _, url := range servers {
 			asking.Go(func() { offer(c.statusThrough(ctx, url, first)) })
@@ -89,9 +89,9 @@ func (c *client) statusThrough(ctx context.Context, url string, first *status.Do
 	through := c.remote()
 	through.Service.Conn = conn.NATS()
 	if first != nil && first.Node != "" {
-		return through.StatusWithStore(ctx, first)
+		return opinion.Second(ctx, through.Service, first)
 	}
-	if doc := through.StatusWithStore(ctx, nil); doc != nil || first == nil {
+	if doc := opinion.Second(ctx, through.Service, nil); doc != nil || first == nil {
 		return doc
 	}
 	doc := through.StatusFromStore(ctx) // the first answer came from the store too: the cluster has only "regent run"

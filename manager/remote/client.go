@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/internal/opinion"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/candidate"
@@ -62,8 +63,8 @@ func (c Client) Status(ctx context.Context, preferred node.Name) (*status.Docume
 	if doc == nil {
 		return nil, cmp.Or(err, ErrNoAnswer)
 	}
-	if c.Own == nil && !HasStore(doc) {
-		doc = cmp.Or(c.StatusWithStore(ctx, doc), doc)
+	if c.Own == nil && !opinion.HasStore(doc) {
+		doc = cmp.Or(opinion.Second(ctx, c.Service, doc), doc)
 	}
 	doc.Zone = time.Local
 	doc.ShowSingletons()

@@ -30,6 +30,7 @@ var folders = []folder{
 	{"internal/relay", "leads the apps of a node to the NATS server that the node uses", []string{"internal/resolve"}},
 	{"internal/virtualtime", "lets a test replace the clock of leases and the network of a command", nil},
 	{"bus/...", "talks: nodes, apps and people exchange messages over NATS", []string{"policy/...", "internal/resolve"}},
+	{"internal/opinion", "asks other nodes if the first one lacks the store", []string{"policy/...", "bus/service"}},
 	{"kv", "remembers: records and history in JetStream", []string{"policy/..."}},
 	{"embedded/...", "serves: a NATS server inside the binary", []string{"policy/node", "bus/cred", "internal/resolve", "internal/relay"}},
 	{"manager/internal/firstprocess", "keeps a program from being process 1 of a container", nil},
@@ -46,7 +47,7 @@ var folders = []folder{
 	{"manager/internal/unit", "runs a systemd service as an app", []string{"manager/internal/leftover", "policy/...", "manager/run/samehost", "manager/internal/systemd", "manager/internal/packages", "manager/internal/lacks"}},
 	{"manager/run/osproc", "runs a process: a command, or the stand-in of a unit or a project", []string{"manager/internal/leftover", "policy/...", "manager/run/...", "manager/internal/leaseclock", "manager/internal/systemd", "manager/internal/unit", "manager/internal/compose", "manager/internal/packages"}},
 	{"manager/agent", "runs the protocol's state machine", []string{"policy/...", "manager/run"}},
-	{"manager/remote", "reads a cluster and gives it commands, as a client", []string{"policy/...", "bus/...", "kv"}},
+	{"manager/remote", "reads a cluster and gives it commands, as a client", []string{"policy/...", "internal/opinion", "bus/...", "kv"}},
 	{"manager/web", "serves the page in the browser, and a node's metrics", []string{"policy/...", "bus/service", "kv", "manager/remote"}},
 	{"manager/notify", "sends events to a webhook or a command", []string{"policy/...", "bus", "kv", "manager/remote"}},
 	{"manager/internal/wardenconn", "connects a warden to the store", []string{"policy/...", "bus/...", "kv"}},
@@ -78,7 +79,7 @@ var folders = []folder{
 	{"manager", "runs a node: joins all of the above", []string{"policy/...", "internal/relay", "bus/...", "kv", "embedded", "manager/...", "internal/resolve"}},
 	{"manager/managertest", "runs a cluster inside the tests of users", []string{"policy/...", "bus/cred", "manager/...", "internal/resolve"}},
 	{".", "is the front door for Go programs: wraps manager", []string{"policy/...", "bus/cred", "manager"}},
-	{"cmd/regent/...", "faces people", []string{"policy/...", "bus/...", "kv", "embedded", "manager/...", "internal/resolve", "internal/virtualtime"}},
+	{"cmd/regent/...", "faces people", []string{"policy/...", "internal/opinion", "bus/...", "kv", "embedded", "manager/...", "internal/resolve", "internal/virtualtime"}},
 	{"packaging", "makes the packages", nil},
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/regent/regent/cmd/regent/doctor"
 	"github.com/regent/regent/cmd/regent/nodefile"
 	"github.com/regent/regent/cmd/regent/support"
+	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy"
@@ -331,7 +332,7 @@ func (f *doctorFlags) checkWithoutNodes(ctx context.Context, c *client, r *clust
 	r.external, r.onlyCandidates = true, true
 	nodes := doctor.Check{Name: "nodes", Result: doctor.Skipped, Detail: "this cluster has no nodes, and regent run needs none"}
 	records, _ := f.checkStore(ctx, c, nil)
-	r.checks = slices.Concat(r.checks, []doctor.Check{nodes}, doctor.Singletons(doc), records, doctor.Replicas(doc), doctor.Limits(ctx, c.conn, store))
+	r.checks = slices.Concat(r.checks, []doctor.Check{nodes}, doctor.Singletons(doc), records, replicaChecks(doc), doctor.Limits(ctx, c.conn, store))
 	if r.checks = append(r.checks, doctor.CandidatePermissions(ctx, c.nc, c.apiPrefix, doc)); f.appContext != "" {
 		r.checks = append(r.checks, f.checkAccounts(ctx, c))
 	}
@@ -383,7 +384,7 @@ func (f *doctorFlags) checkNodes(ctx context.Context, c *client, doc *status.Doc
 			r.machines[a.Node] = a.Machine
 		}
 	}
-	if len(doctor.Replicas(doc)) > 0 { // the troubles say more
+	if len(replicaChecks(doc)) > 0 { // the troubles say more
 		store = slices.DeleteFunc(store, func(c doctor.Check) bool { return c.Name == "JetStream" && c.Result != doctor.Failed })
 	}
 	r.checks = slices.Concat(r.checks, doctor.Cluster(doc), doctor.Singletons(doc), doctor.Machines(doc, answers), clocks, copies, store, doctor.SlowVoters(ctx, c.svc.Call, doc, r.machines))
@@ -425,4 +426,10 @@ func (f *doctorFlags) checkAccounts(ctx context.Context, nodes *client) doctor.C
 		defer app.close()
 	}
 	return doctor.Accounts(ctx, nodes.nc, app.nc, nodes.svc.Cluster)
+}
+
+// replicaChecks returns the part of doctor.Cluster that is about the replicas of the records.
+func replicaChecks(doc *status.Document) []doctor.Check {
+	kinds := []trouble.Kind{trouble.ReplicaDown, trouble.ReplicaBehind, trouble.FewReplicas}
+	return slices.DeleteFunc(doctor.Cluster(doc), func(c doctor.Check) bool { return !slices.Contains(kinds, c.Kind) })
 }

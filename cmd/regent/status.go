@@ -210,7 +210,11 @@ func checkText(troubles trouble.List) string {
 func troubleLines(troubles trouble.List, colours palette) string {
 	var b strings.Builder
 	for _, t := range troubles.Essential() {
-		b.WriteString(colours.paint(status.ToneOf(t), t.Sentence()) + "\n")
+		tone := status.Warning
+		if trouble.IsUrgent(t) {
+			tone = status.Alarm
+		}
+		b.WriteString(colours.paint(tone, t.Sentence()) + "\n")
 	}
 	return b.String()
 }

@@ -76,7 +76,7 @@ type Dependencies struct {
 	// Unfit reports whether this machine lacks something that the app needs. It is called outside of the loop, and may hang.
 	Unfit func(policy.App) bool
 	// Freezes is called outside of the loop. Without it, an app stays frozen although its node is cut off.
-	Freezes FreezeWatcher
+	Freezes freezeWatcher
 
 	// StartJob and SteerJob are needed only for apps with a schedule. They must not block.
 	StartJob func(_ machine.StartApp, body run.Runner, _ run.Start, hasLease func() bool) *run.Instance

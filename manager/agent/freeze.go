@@ -7,8 +7,8 @@ import (
 	"github.com/regent/regent/policy/machine"
 )
 
-// FreezeWatcher finds out whether the processes of an app could harm a successor while they are frozen.
-type FreezeWatcher interface {
+// freezeWatcher finds out whether the processes of an app could harm a successor while they are frozen.
+type freezeWatcher interface {
 	// HasOwnAddress gives the value for machine.Started.
 	HasOwnAddress(pids []int) bool
 	// Watch calls report() for each machine.CutOff, until ctx ends.

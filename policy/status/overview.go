@@ -25,7 +25,7 @@ type Headline struct {
 // Headline sums the troubles up.
 func (d *Document) Headline() Headline {
 	troubles := d.Troubles()
-	return Headline{Tone: ToneOf(troubles...), Title: titleOf(troubles), Facts: d.facts(), Problems: condense(troubles)}
+	return Headline{Tone: toneOf(troubles), Title: titleOf(troubles), Facts: d.facts(), Problems: condense(troubles)}
 }
 
 func titleOf(troubles trouble.List) string {
@@ -164,7 +164,7 @@ func sortRows(rows []Row) {
 
 func (d *Document) row(a *App, f Forecast, now time.Time) Row {
 	own := d.appTroubles(a)
-	r := Row{App: a, Tone: ToneOf(own...), Seats: d.seats(a, f.Then)}
+	r := Row{App: a, Tone: toneOf(own), Seats: d.seats(a, f.Then)}
 	r.Progress = cmp.Or(a.insteadOfRunning(own), strings.NewReplacer("_", " ", ",", ", ").Replace(a.StateText(now)))
 	if a.insteadOfRunning(own) != "" { // Since is the app's start, and not that of its trouble
 		r.App = new(*a)

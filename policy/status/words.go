@@ -60,12 +60,12 @@ func (n *Node) StateText() string {
 	return state
 }
 
-// ToneOf returns the tone of the worst trouble.
-func ToneOf(troubles ...trouble.Trouble) Tone {
-	switch l := trouble.List(troubles); {
-	case l.Worst() == trouble.Down, len(l.Of(trouble.NoQuorum)) > 0:
+// toneOf returns the tone of the worst trouble.
+func toneOf(troubles trouble.List) Tone {
+	switch {
+	case slices.ContainsFunc(troubles, trouble.IsUrgent):
 		return Alarm
-	case len(l) > 0:
+	case len(troubles) > 0:
 		return Warning
 	}
 	return Normal
@@ -76,7 +76,7 @@ func (d *Document) AppTone(a *App) Tone {
 	if a.isChanging() {
 		return Warning
 	}
-	return ToneOf(d.appTroubles(a)...)
+	return toneOf(d.appTroubles(a))
 }
 
 func (a *App) isChanging() bool {

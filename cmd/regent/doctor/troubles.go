@@ -53,11 +53,6 @@ func Waiting(d *status.Document) []Check {
 	return checksOf(d.Troubles().Of(trouble.NodeWaits, trouble.RecordsBehind))
 }
 
-// Replicas says what is wrong with the replicas of the records. Cluster says that too.
-func Replicas(d *status.Document) []Check {
-	return checksOf(d.Troubles().Of(trouble.ReplicaDown, trouble.ReplicaBehind, trouble.FewReplicas))
-}
-
 func checksOf(troubles trouble.List) (checks []Check) {
 	for _, t := range troubles {
 		if c := checkOf(t); !t.Implied && !slices.Contains(checks, c) {

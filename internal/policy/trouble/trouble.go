@@ -48,6 +48,9 @@ func (t Trouble) Sentence() string { return t.Text + ". " + t.Advice }
 // Brief returns Text for a place that names the app already.
 func (t Trouble) Brief() string { return strings.TrimPrefix(t.Text, string(t.App)+": ") }
 
+// IsUrgent reports whether a view raises an alarm, and not only a warning.
+func IsUrgent(t Trouble) bool { return t.Level == Down || t.Kind == NoQuorum }
+
 // List is a list of troubles. Its methods don't change it.
 type List []Trouble
 

@@ -72,8 +72,8 @@ func (n *Node) tryBoot(ctx context.Context, c *Config) (_ delivery.Trial, err er
 		}
 	}
 	used := n.agent.Config()
-	b.CheckSync(n.Name(), used.Sync, c.Sync, n.agent.Status().Nodes) // the state machine waits for them after the last step
-	b.CheckMember(n.Name(), n.roster.Seated(), n.opts.Config, c)
+	delivery.CheckSync(&b.Trial, n.Name(), used.Sync, c.Sync, n.agent.Status().Nodes) // the state machine waits for them after the last step
+	delivery.CheckMember(&b.Trial, n.Name(), n.roster.Seated(), n.opts.Config, c)
 	return b.Trial, nil
 }
 

@@ -107,7 +107,7 @@ func (k *courier) withWayBack(refusal error, checks []checkedNode) error {
 	}
 	errs := []error{refusal}
 	for _, n := range checks {
-		if path := n.BadEdit(k.file); path != "" {
+		if path := delivery.BadEdit(n.Answer, k.file); path != "" {
 			errs = append(errs, badFileStays(n.name, path))
 		}
 	}

@@ -153,7 +153,7 @@ func (f *applyFlags) propose(ctx context.Context, c *client, k *courier, nodes [
 		}
 		reload.Cookie = n.Cookie
 		reloads = append(reloads, reload)
-		if n.Lacks(k.file) {
+		if delivery.Lacks(n.Answer, k.file) {
 			p.replaced, replaced = append(p.replaced, n), append(replaced, n.name)
 		}
 		if n.Closes {

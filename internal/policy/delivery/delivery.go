@@ -58,13 +58,13 @@ type Answer struct {
 }
 
 // Lacks reports whether the node must install a file. A file that was edited in place still needs its backup.
-func (a Answer) Lacks(file []byte) bool {
+func Lacks(a Answer, file []byte) bool {
 	sum := Sum(file)
 	return a.Path != "" && (a.Present != sum || a.Applied != "" && a.Applied != sum)
 }
 
 // BadEdit returns the node's file if an edit in place has broken it, or has put the refused file there. Otherwise it returns "".
-func (a Answer) BadEdit(refused []byte) string {
+func BadEdit(a Answer, refused []byte) string {
 	if a.Present == Sum(refused) && a.Applied != "" && a.Applied != a.Present {
 		return a.Path
 	}

@@ -59,7 +59,7 @@ func (t Trial) Causes(untried bool, coming []Listener) (causes []string) {
 }
 
 // WithCause returns a copy in which each objection has this cause. The real ones may quote secrets.
-func (t Trial) WithCause(cause string) Trial {
+func WithCause(t Trial, cause string) Trial {
 	t.Objections = slices.Clone(t.Objections)
 	for i := range t.Objections {
 		t.Objections[i].Cause = cause
@@ -94,7 +94,7 @@ func awaited(s policy.Sync) []node.Name {
 
 // CheckSync objects to the nodes for which a boot would wait in vain. known has the nodes that the cluster has seen. One of
 // them may be down if the node awaits it already: otherwise no file could be applied during an outage.
-func (t *Trial) CheckSync(self node.Name, used, next policy.Sync, known []status.Node) {
+func CheckSync(t *Trial, self node.Name, used, next policy.Sync, known []status.Node) {
 	for _, name := range awaited(next) {
 		key, result := "sync.optional", "wait for it until sync.timeout"
 		if slices.Contains(next.Mandatory, name) {
@@ -130,7 +130,7 @@ func misspelled(name node.Name, known []status.Node) (meant node.Name) {
 }
 
 // CheckMember objects if a file forgets a voter or a machine that still runs. A node that only leaves the lists of apps boots as before.
-func (t *Trial) CheckMember(self node.Name, isVoter bool, used, next *config.Config) {
+func CheckMember(t *Trial, self node.Name, isVoter bool, used, next *config.Config) {
 	hadHost := used.Hosts[self.Host()] != ""
 	switch {
 	case slices.Contains(next.Nodes(), self), next.Hosts[self.Host()] != "":

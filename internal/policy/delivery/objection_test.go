@@ -49,7 +49,7 @@ func TestForWhichNodesMayABootWait(t *testing.T) {
 		{next: optional("regent@new", policy.Infinite), want: "untried"},
 	} {
 		var trial Trial
-		trial.CheckSync("regent@a", c.used, c.next, known)
+		CheckSync(&trial, "regent@a", c.used, c.next, known)
 		if got := verdict(trial); got != c.want {
 			t.Errorf("%+v: %s: %+v", c, got, trial)
 		}
@@ -76,7 +76,7 @@ func TestWhichNodeMayLeaveTheFile(t *testing.T) {
 		{"regent@unlisted", load(), "boots"},
 	} {
 		var trial Trial
-		trial.CheckMember(c.self, c.self == "regent@c", load(), c.next)
+		CheckMember(&trial, c.self, c.self == "regent@c", load(), c.next)
 		if got := verdict(trial); got != c.want {
 			t.Errorf("%s: %s, want %s", c.self, got, c.want)
 		}

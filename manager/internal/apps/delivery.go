@@ -229,7 +229,7 @@ func (r *Reloader) install(step delivery.Request, tenure int) delivery.Answer {
 	switch {
 	case o.next == nil:
 		return delivery.Answer{Refusal: cmp.Or(o.answer.Refusal, "its files have changed since the check"), Hint: o.answer.Hint}
-	case inPlace && !o.answer.Lacks(step.File):
+	case inPlace && !delivery.Lacks(o.answer, step.File):
 		return delivery.Answer{}
 	case !inPlace && o.answer.Present != step.Base:
 		return delivery.Answer{Refusal: "somebody has changed " + o.path + " since the check", Hint: "run the command again"}

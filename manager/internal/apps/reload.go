@@ -323,7 +323,7 @@ func (r *Reloader) show(ctx context.Context, reply *service.ReloadReply) {
 		reply.Files = r.survey(r.withOwnJobs(p.files), plan)
 		reply.Files.ApplyPlan = p.id + byApply
 		if details.Boot = r.tryChanged(ctx, p.files, plan); details.Boot != nil {
-			reply.Boot = new(details.Boot.WithCause("the log of that node has the cause"))
+			reply.Boot = new(delivery.WithCause(*details.Boot, "the log of that node has the cause"))
 		}
 	}
 	if err != nil || len(plan.Changes) > 0 {

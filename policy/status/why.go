@@ -20,7 +20,7 @@ import (
 
 // This file builds the output of "regent why". A node's status has a Cause for each app, and a Standing
 // for each node of the app's list. Both come from the functions that make the node's decisions
-// (policy/machine/cause.go). Explain turns them into sentences, AddLastMove adds events from the history,
+// (policy/machine/showcause.go). Explain turns them into sentences, AddLastMove adds events from the history,
 // and Text formats the result for cmd/regent/why.go:
 //
 //	web runs on n2@b, epoch 7 (failover from n1@a)

@@ -100,7 +100,7 @@ func (r *Roster) othersAreElsewhere(ctx context.Context, host string, own []stri
 	return slices.ContainsFunc(others, isRemote) || len(others) == 0 && (slices.Contains(own, "127.0.1.1") || own == nil && len(hosts) == 0)
 }
 
-// AwaitAddress is like bindAddress, but waits. After a reboot, the network and DNS may come up later than the node.
+// AwaitAddress is like BindAddress, but waits. After a reboot, the network and DNS may come up later than the node.
 func (r *Roster) AwaitAddress(ctx context.Context, addr string, fromFlag bool) (string, error) {
 	for warned := false; ; warned = true {
 		bind, err := r.BindAddress(ctx, addr, fromFlag)

@@ -31,6 +31,7 @@ func (c *client) watchRemarks(ctx context.Context, n node.Name, r service.Reques
 	if before == nil {
 		return func() {} // the request reports the cause
 	}
+	c.warnOnce(drbdWarnings(before, r))
 	witness := r.Node // the last heartbeat of the node that stops the app may not have reached the others
 	if a := before.FindApp(r.App); a != nil {
 		witness = cmp.Or(witness, a.Node)
@@ -50,6 +51,23 @@ func (c *client) watchRemarks(ctx context.Context, n node.Name, r service.Reques
 			}))
 		}
 	}
+}
+
+// drbdWarnings returns what the nodes say about the DRBD devices of the apps that a request may start or move.
+func drbdWarnings(doc *status.Document, r service.Request) []string {
+	return doc.RemarkLines(func(_ status.Node, remark status.Remark) bool {
+		a := doc.FindApp(remark.App)
+		if a == nil || remark.Kind != status.RemarkDRBD && remark.Kind != status.RemarkDRBDBehind {
+			return false
+		}
+		switch r.Verb {
+		case service.VerbDrain:
+			return a.Node == r.Node
+		case service.VerbStart, service.VerbTakeover:
+			return a.Name == r.App || slices.Contains(a.Together, r.App)
+		}
+		return false
+	})
 }
 
 // statusOf returns nil if the node does not answer.

@@ -40,7 +40,7 @@ const (
 	RemarkPortTaken RemarkKind = "port_taken" // another program has a port on which the app listens on its owner
 
 	RemarkDRBD       RemarkKind = "drbd"        // the machine has a DRBD device, which regent does not support
-	RemarkDRBDBehind RemarkKind = "drbd_behind" // a DRBD device is disconnected, is catching up, or lacks a disk
+	RemarkDRBDBehind RemarkKind = "drbd_behind" // the app's DRBD device is disconnected, is catching up, or lacks a disk
 
 	RemarkStray     RemarkKind = "stray"     // containers or other work of the app may run without regent, and the node does not stop that
 	RemarkContainer RemarkKind = "container" // a container of the app is unhealthy or paused, or Docker does not tell
@@ -85,7 +85,7 @@ func (all Remarks) With(r Remark) Remarks {
 	if r.Text == "" {
 		return all
 	}
-	at := slices.IndexFunc(all, func(old Remark) bool { return !old.IsTrouble() })
+	at := slices.IndexFunc(all, func(old Remark) bool { return !old.IsTrouble() || old.Kind == RemarkDRBD })
 	if r.Kind == RemarkAdopting || r.Kind == RemarkStray || r.Kind == RemarkForeignMount {
 		at = 0
 	} else if at < 0 {
@@ -94,7 +94,7 @@ func (all Remarks) With(r Remark) Remarks {
 	return slices.Insert(all, at, r)
 }
 
-// Shown returns at most RemarksMax remarks: first the trouble, and then the newest events.
+// Shown returns at most RemarksMax remarks: first the trouble, and then the newest events and notices.
 func (all Remarks) Shown() Remarks {
 	return append(Remarks(nil), all[:min(len(all), RemarksMax)]...)
 }

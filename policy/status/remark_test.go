@@ -33,3 +33,14 @@ func TestOnlyPresentTroubleFailsTheCheck(t *testing.T) {
 		}
 	}
 }
+
+func TestNoticesAboutDRBDHideNoTrouble(t *testing.T) {
+	var all Remarks
+	for i := range RemarksMax {
+		all = all.With(Remark{App: policy.App(fmt.Sprint("app", i)), Kind: RemarkDRBD, Text: "not supported"})
+	}
+	full := Remark{App: "db", Kind: RemarkDiskFull, Text: "no room"}
+	if shown := all.With(full).Shown(); !slices.Contains(shown, full) {
+		t.Errorf("got %v", shown)
+	}
+}

@@ -37,6 +37,16 @@ func (l *lab) startCluster(apps string) {
 	l.awaitWell()
 }
 
+// apply replaces the key "apps" on all machines.
+func (l *lab) apply(apps string) {
+	l.t.Helper()
+	must(l.t, os.WriteFile(filepath.Join(l.dir, "c", "cluster.yaml"), []byte(clusterConfig+apps), 0o644))
+	for _, m := range l.machines() {
+		m.write("/etc/regent/cluster.yaml", "644", clusterConfig+apps)
+	}
+	l.regent("apply", "--yes")
+}
+
 // onArbiter returns a command of regent for the user nobody. It has a PID namespace, so that no child outlives it.
 func (l *lab) onArbiter(args ...string) *exec.Cmd {
 	confined := []string{

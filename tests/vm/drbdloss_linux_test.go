@@ -7,8 +7,9 @@ import (
 	"testing"
 )
 
-// strictResource has DRBD's safest settings, and a handler that never lets a side write alone.
-// The disk and its metadata are mappings, so that a test can make them slow or broken. The timeouts suit the emulation.
+// strictResource has protocol C, the strictest fencing, and a handler that never lets a side write alone.
+// The disk and its metadata are mappings, so that a test can make them slow or broken.
+// The long timeouts suit the emulation, and keep a lost peer unnoticed for as long as the test needs.
 const strictResource = `resource db {
 	device /dev/drbd0;
 	disk /dev/mapper/data;
@@ -39,7 +40,7 @@ const readBlock = "dd if=/dev/disk/by-id/own bs=4096 count=1 iflag=direct status
 
 // TestDRBDHidesWhichSideIsCurrent shows why regent does not support DRBD.
 // In two runs, one disk fails a write that the other disk has, and then both machines lose power.
-// DRBD acknowledges both writes. After the boots both runs look the same, so any choice of a side loses one of the writes.
+// DRBD acknowledges both writes. After the boots both runs look the same, so any fixed choice of a side loses one of the writes.
 func TestDRBDHidesWhichSideIsCurrent(t *testing.T) {
 	l := newLab(t)
 	a, b := l.a, l.b
@@ -71,6 +72,9 @@ func TestDRBDHidesWhichSideIsCurrent(t *testing.T) {
 	a.await("test -e /run/acknowledged")
 	second := l.losePowerAndLook()
 	l.expectBlocks("old", "second")
+	if !strings.Contains(first, "generation") {
+		t.Fatalf("DRBD names no generation:\n%s", first)
+	}
 	if first != second {
 		t.Errorf("the runs can be told apart:\n%s\n%s", first, second)
 	}
@@ -89,7 +93,7 @@ func (m *machine) becomePrimary() {
 
 var uuid = regexp.MustCompile(`[0-9A-F]{15}`) // the last digit has the role
 
-// losePowerAndLook boots both machines, and describes all that DRBD has recorded before the sides meet.
+// losePowerAndLook boots both machines, and describes DRBD's generations, flags and disk states before the sides meet.
 func (l *lab) losePowerAndLook() string {
 	l.t.Helper()
 	for _, m := range l.machines() {

@@ -31,6 +31,9 @@ ExecStop=/sbin/drbdadm secondary db
   db: {command: [/usr/local/bin/db], with: [promote], mount: {device: /dev/db/rows, path: /srv/db}, nodes: [regent@a, regent@b], nats: false}
   bare: {command: [sleep, infinity], mount: {device: /dev/drbd0, path: /srv/bare}, nodes: [regent@b], nats: false}
 `
+	appsWithoutDRBD = `apps:
+  db: {command: [/usr/local/bin/db], mount: {device: /dev/disk/by-id/shared, path: /srv/db}, nodes: [regent@a, regent@b], nats: false}
+`
 )
 
 // awaitCheck waits until the check has the given verdict, and prints a line that matches.
@@ -76,6 +79,9 @@ mkfs.ext4 -q -E nodiscard /dev/db/rows; vgchange -an db`)
 
 	a.cut(drbdNetwork)
 	l.awaitCheck(false, `db on regent@a: DRBD is not in sync: /dev/drbd0 is disconnected`)
+	if out, err := l.tryRegent("rehearse", "db", "--yes"); err == nil || !strings.Contains(out, "might start on old data") {
+		t.Fatalf("got %v\n%s", err, out)
+	}
 	a.run("head -c 20M /dev/urandom >/srv/db/more; sync /srv/db/more")
 	b.run("drbdadm disk-options --c-plan-ahead=0 --resync-rate=100k db")
 	a.heal(drbdNetwork)
@@ -83,7 +89,27 @@ mkfs.ext4 -q -E nodiscard /dev/db/rows; vgchange -an db`)
 	b.run("drbdadm disk-options --resync-rate=100M db")
 	l.awaitCheck(true, `does not support DRBD`)
 
-	b.run(breakDisks)
+	t.Log("the app still moves")
+	if out, err := l.tryRegent("takeover", "db", "--to", b.node(), "--timeout", patience.String()); err != nil || !strings.Contains(out, "does not support DRBD") {
+		t.Fatalf("got %v\n%s", err, out)
+	}
+	b.awaitRows()
+
+	t.Log("the steps of docs/disks.md")
+	l.apply(strings.Replace(promotedApps, "[regent@a, regent@b]", "[regent@b]", 1))
+	a.run(breakDisks)
 	l.awaitCheck(false, `/dev/drbd0 has a peer without a disk`)
+	b.awaitRows()
+	l.regent("stop", "db")
+	b.run(`drbdadm primary db; vgchange -ay db; mount /dev/db/rows /srv/db
+mkfs.ext4 -q /dev/disk/by-id/shared; mount /dev/disk/by-id/shared /mnt; cp -a /srv/db/. /mnt; umount /mnt
+umount /srv/db; vgchange -an db`)
+	for _, m := range l.machines() {
+		m.await("drbdadm down db && rm /etc/drbd.d/db.res")
+	}
+	l.apply(appsWithoutDRBD)
+	l.regent("start", "db")
+	l.awaitCheck(true, `^all is well\n$`)
+	l.regent("drain", b.node())
 	a.awaitRows()
 }

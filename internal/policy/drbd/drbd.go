@@ -10,7 +10,7 @@ import (
 // The risk of each DRBD device, and the way out.
 const (
 	Risk   = "regent does not support DRBD, so a move to another machine can lose acknowledged writes"
-	WayOut = "keep the app on one node, or put its data on a shared disk or under copy_every"
+	WayOut = "keep the app on one node until its data is elsewhere, as on a shared disk"
 )
 
 // Device is a DRBD device of one machine.
@@ -63,7 +63,7 @@ func (s State) lack() string {
 		return "has lost its disk"
 	case s.PeerDisk == diskless:
 		return "has a peer without a disk"
-	case s.Connection == "StandAlone", s.Connection == "WFConnection":
+	case s.Connection == "StandAlone", s.Connection == "WFConnection", s.PeerDisk == "DUnknown":
 		return "is disconnected"
 	}
 	return fmt.Sprintf("has the disks %s/%s", s.Disk, s.PeerDisk)

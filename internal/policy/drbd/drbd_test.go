@@ -20,6 +20,7 @@ srcversion: 0123456789ABCDEF0123456
  5: cs:Connected ro:Secondary/Primary ds:Diskless/UpToDate C r-----
  6: cs:Unconfigured
  7: cs:Connected ro:Secondary/Secondary ds:Inconsistent/Inconsistent C r-----
+ 8: cs:NetworkFailure ro:Primary/Unknown ds:UpToDate/DUnknown C r-----
 
 1000: cs:VerifyS ro:Primary/Secondary ds:UpToDate/UpToDate C r-----
 	[>....................] verified:  7.7% (8000/8200)K
@@ -27,7 +28,7 @@ srcversion: 0123456789ABCDEF0123456
 
 func TestADeviceIsBehindUnlessBothDisksAreCurrent(t *testing.T) {
 	states := ParseStates(procDRBD)
-	if len(states) != 9 {
+	if len(states) != 10 {
 		t.Fatalf("got %v", states)
 	}
 	for name, lack := range map[string]string{
@@ -39,6 +40,7 @@ func TestADeviceIsBehindUnlessBothDisksAreCurrent(t *testing.T) {
 		"drbd5":    "has lost its disk",
 		"drbd6":    "is down",
 		"drbd7":    "has the disks Inconsistent/Inconsistent",
+		"drbd8":    "is disconnected",
 		"drbd1000": "",
 		"drbd9":    "", // as with DRBD 9
 	} {

@@ -95,9 +95,13 @@ func unsettled(d *status.Document, a *status.App) string {
 	}
 	for _, n := range d.Nodes {
 		for _, r := range n.Remarks {
-			if r.App == a.Name && r.Kind == status.RemarkStorage {
+			switch {
+			case r.App != a.Name:
+			case r.Kind == status.RemarkStorage:
 				return fmt.Sprintf("might start on old volumes. On %s, %s", n.Name, r.Text)
-			} else if r.App == a.Name && slices.Contains(blockingRemarks, r.Kind) {
+			case r.Kind == status.RemarkDRBDBehind:
+				return fmt.Sprintf("might start on old data. On %s, %s", n.Name, r.Text)
+			case slices.Contains(blockingRemarks, r.Kind):
 				return fmt.Sprintf("might not start again. On %s, %s", n.Name, r.Text)
 			}
 		}

@@ -24,4 +24,8 @@ func TestAProjectIsNotRehearsedOnWhatIsKnownToBeWrong(t *testing.T) {
 	if why := Refusal(d, a, ""); !strings.Contains(why, "the volume db has no place") {
 		t.Errorf("a volume without a place gives %q", why)
 	}
+	d.Nodes[0].Remarks = status.Remarks{{App: "shop", Kind: status.RemarkDRBDBehind, Text: "DRBD is not in sync"}}
+	if why := Refusal(d, a, ""); !strings.Contains(why, "DRBD is not in sync") {
+		t.Errorf("a disconnected device gives %q", why)
+	}
 }

@@ -188,7 +188,7 @@ var Table = []Row{
 	{Kind: DiskFull, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "a disk of an app has no room"},
 	{Kind: OtherDisk, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "a node sees another file system on an app's device than the owner"},
 	{Kind: DRBD, Level: Notice, Topic: appsOfNode, Meaning: "a machine has a DRBD device, which regent does not support"},
-	{Kind: DRBDBehind, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "a DRBD device is disconnected, is catching up, or lacks a disk"},
+	{Kind: DRBDBehind, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "an app's DRBD device is disconnected, is catching up, or lacks a disk"},
 	{Kind: PortTaken, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "another program has a port of an app on a standby"},
 	{Kind: Stray, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "containers or other work of an app may run without regent"},
 	{Kind: Container, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "a container is unhealthy or paused, or Docker does not tell"},

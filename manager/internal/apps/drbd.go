@@ -22,7 +22,9 @@ func (r *Reloader) watchDRBD(ctx context.Context) {
 		for _, apps := range []map[policy.App]drbd.Devices{named, found} {
 			for app := range apps {
 				r.Runners.Remark(machine.Remarked{App: app, Kind: status.RemarkDRBD, Text: found[app].Unsupported()})
-				r.Runners.Remark(machine.Remarked{App: app, Kind: status.RemarkDRBDBehind, Text: found[app].Behind()})
+				if app != "" { // another program's device must not fail the check of all apps
+					r.Runners.Remark(machine.Remarked{App: app, Kind: status.RemarkDRBDBehind, Text: found[app].Behind()})
+				}
 			}
 		}
 		named = found

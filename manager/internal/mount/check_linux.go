@@ -125,7 +125,7 @@ func (v *volume) probe() (tags map[string]string, err error) {
 	}
 	head, err := readHead(v.File)
 	if isDRBD(v.Number) && errors.Is(err, unix.EMEDIUMTYPE) {
-		return nil, unseenError{fmt.Errorf("%s is not primary, and regent does not support DRBD. Put the app's data on a shared disk or under copy_every", v.Device)}
+		return nil, unseenError{fmt.Errorf("%s is not primary, and regent does not support DRBD. Put the app's data elsewhere, as on a shared disk", v.Device)}
 	}
 	if err != nil {
 		return nil, unseenError{fmt.Errorf("can't read the device %s: %w. Connect the disk to this machine", v.Device, err)}

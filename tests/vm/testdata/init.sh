@@ -20,7 +20,7 @@ if ! test -e usr/bin/regent; then
 	echo 'KERNEL=="vd?", ATTR{serial}=="?*", SYMLINK+="disk/by-id/$attr{serial}"' >etc/udev/rules.d/70-lab.rules
 
 	# These would only keep the emulated processor busy.
-	rm -f $units/multi-user.target.wants/postgresql.service $units/*.wants/e2scrub* $units/timers.target.wants/*
+	rm -f $units/*.wants/e2scrub* $units/timers.target.wants/*
 	for unit in getty.target systemd-logind.service systemd-pstore.service; do ln -s /dev/null $units/$unit; done
 	ln -s /dev/null etc/udev/rules.d/80-drivers.rules
 	echo virtio_net >etc/modules-load.d/lab.conf

@@ -50,6 +50,17 @@ func identityOf(created time.Time, id string) policy.Identity {
 // Identity returns the identity that Open, Bind or Ensure has found. Watch reports changes.
 func (s *Store) Identity() policy.Identity { return *s.identity.Load() }
 
+// HasIdentity asks the leader whether the bucket has this identity. It makes a single request, so it fits
+// into the time limit of a write also on a slow link. The answer may be old, as that of Read.
+func (s *Store) HasIdentity(ctx context.Context, id policy.Identity) (bool, error) {
+	m, err := s.records.last(ctx, s.prefix+identityKey)
+	if err != nil {
+		return false, wrap(err, "read %s", identityKey)
+	}
+	r := parseIdentity(m)
+	return r.valid && id.Same(policy.Identity(r.ID)), nil
+}
+
 // EpochFloor returns the last policy.View.Floor that Watch has delivered.
 func (s *Store) EpochFloor() policy.Epoch { return policy.Epoch(s.floor.Load()) }
 

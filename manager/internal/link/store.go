@@ -49,6 +49,9 @@ type Store struct {
 	opened atomic.Pointer[kv.Store]
 	room   atomic.Int64 // see Room
 	swept  atomic.Bool  // RemoveForeignStreams has succeeded since the boot
+
+	delivered atomic.Pointer[policy.Identity] // of the latest snapshot
+	knownEra  atomic.Int64                    // see checkEra
 }
 
 // Opened is like Bucket, but also works during a recovery. The result is nil until the bucket is open.
@@ -87,6 +90,9 @@ func (s *Store) Watch(ctx context.Context, deliver func(policy.View)) error {
 			v.Exposed = s.exposed()
 		}
 		deliver(v)
+		if v.Snapshot { // only now, so that the answer to a write can't overtake the snapshot
+			s.delivered.Store(new(v.Identity))
+		}
 	})
 }
 
@@ -168,7 +174,14 @@ func (s *Store) CAS(ctx context.Context, w policy.Write) (policy.Revision, polic
 	if err != nil {
 		return 0, policy.OutcomeUnknown, err
 	}
-	return b.CAS(ctx, w)
+	if err := s.checkEra(ctx, b); err != nil {
+		return 0, policy.OutcomeUnknown, err
+	}
+	rev, outcome, err := b.CAS(ctx, w)
+	if err := s.checkEra(ctx, b); err != nil { // a recovery has begun during the write
+		return 0, policy.OutcomeUnknown, err
+	}
+	return rev, outcome, err
 }
 
 func (s *Store) ReadVia(ctx context.Context, key policy.Key, alt bool) (policy.Record, error) {

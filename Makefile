@@ -58,7 +58,7 @@ STORIES  = TestQuickstart|TestAppThatGetsTheShutdownSignalFirstFailsOver|TestLog
 
 # The property tests get a fixed seed; 0 means a random one.
 export RAPID_SEED ?= 1
-# SLOW=1 adds the tests that are slow and cover rare cases. More flags for go test: make test TESTFLAGS=-v
+# SLOW=1 adds the slow tests. More flags for go test: make test TESTFLAGS=-v
 # "make lint" runs vet. Most tests wait, so more of them run in parallel than there are cores.
 SHORT  = $(if $(SLOW),,-short)
 GOTEST = go test -vet=off -count=1 -timeout 20m $(SHORT) $(TESTFLAGS)
@@ -68,8 +68,9 @@ GATE   = tests/gate/run '$(1)' -vet=off -timeout $(if $(SLOW),60m,30m) $(TESTFLA
 test: ## run this after each change; needs only Go, and takes about two minutes on two cores
 	@$(MAKE) --no-print-directory -k -j2 test-packages test-stories
 
+# Most of these tests have small heaps, so Go would collect garbage all the time.
 test-packages:
-	@TEST_LEFT_TO_SYSTEM='$(MIXED)' $(GOTEST) -p 4 -parallel 4 $(PACKAGES)
+	@GOGC=400 TEST_LEFT_TO_SYSTEM='$(MIXED)' $(GOTEST) -p 4 -parallel 4 $(PACKAGES)
 
 test-stories:
 	@$(GOTEST) -parallel 2 -run '^($(STORIES))$$' ./tests/integration

@@ -11,6 +11,7 @@ import (
 
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/internal/testkit/port"
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/internal/testkit/testcookie"
 	"github.com/regent/regent/internal/testkit/virtual"
 	"github.com/regent/regent/manager/internal/guard"
@@ -37,6 +38,7 @@ func TestCostOfOneApp(t *testing.T) {
 }
 
 func TestCostOfManyApps(t *testing.T) {
+	scope.Slow(t)
 	checkCosts(t, 100, costs{
 		boot:     virtual.Cost{RoundTrips: 45, Writes: 320, Sessions: 33, Events: 306, Requests: 85, Heartbeats: 550, Pulses: 160, KiloAllocs: 520},
 		idle:     idleCost,

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/testkit/fsclock"
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/internal/testkit/virtual/nodes"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/manager/run"
@@ -103,6 +104,7 @@ func (s *copies) lose(node string) {
 }
 
 func TestStandbysSayHowFarTheirDataIsBehind(t *testing.T) {
+	scope.Slow(t)
 	tellOfCopies(t, "", func(s *copies) {
 		s.fill("n1@h")
 		s.boot("n1@h", "n2@h", "n3@h")
@@ -128,6 +130,7 @@ func TestStandbysSayHowFarTheirDataIsBehind(t *testing.T) {
 }
 
 func TestAnAppWaitsForItsDataUntilAnOperatorAcceptsOther(t *testing.T) {
+	scope.Slow(t)
 	tellOfCopies(t, "type: permanent", func(s *copies) {
 		s.fill("n1@h")
 		s.boot("n1@h", "n2@h", "n3@h")
@@ -156,6 +159,7 @@ func TestAnAppWaitsForItsDataUntilAnOperatorAcceptsOther(t *testing.T) {
 }
 
 func TestAnEmptyNodeLeavesTheFirstStartToOneWithData(t *testing.T) {
+	scope.Slow(t)
 	tellOfCopies(t, "", func(s *copies) {
 		s.fill("n3@h")
 		s.boot("n1@h", "n2@h")
@@ -167,6 +171,7 @@ func TestAnEmptyNodeLeavesTheFirstStartToOneWithData(t *testing.T) {
 }
 
 func TestAnEmptyDirectoryStaysEmptyUntilTheAppFillsIt(t *testing.T) {
+	scope.Slow(t)
 	tellOfCopies(t, "", func(s *copies) {
 		s.boot("n1@h", "n2@h", "n3@h")
 		first := s.RunsOn("web")
@@ -189,6 +194,7 @@ func TestAnEmptyDirectoryStaysEmptyUntilTheAppFillsIt(t *testing.T) {
 
 // The standby has looked a moment ago, so only the start finds out. That must not end the node of a permanent app.
 func TestAStartThatFindsOtherDataGoesToTheNextNode(t *testing.T) {
+	scope.Slow(t)
 	tellOfCopies(t, "type: permanent", func(s *copies) {
 		s.fill("n1@h")
 		s.boot("n1@h", "n2@h", "n3@h")
@@ -211,6 +217,7 @@ func TestAStartThatFindsOtherDataGoesToTheNextNode(t *testing.T) {
 
 // The cleanup of such an app waits for the apps that rely on it.
 func TestARefusedStartEndsAlthoughOtherAppsFollow(t *testing.T) {
+	scope.Slow(t)
 	for name, db := range map[string]string{"an app": "with: [web]", "a job": "with: [web], schedule: '@yearly'"} {
 		t.Run(name, func(t *testing.T) {
 			tellOfCopies(t, "}, db: {"+db, func(s *copies) {
@@ -253,6 +260,7 @@ func TestAReloadKeepsTheAppIfItsNewDirectoryWouldBeRefused(t *testing.T) {
 }
 
 func TestTheWayBackFromANodeWhoseStartHasFailed(t *testing.T) {
+	scope.Slow(t)
 	tellOfCopies(t, "", func(s *copies) {
 		s.failsOn, s.writes = "n2@h", true
 		s.fill("n1@h")
@@ -267,6 +275,7 @@ func TestTheWayBackFromANodeWhoseStartHasFailed(t *testing.T) {
 }
 
 func TestAJobKeepsItsCopiesCurrentBetweenRuns(t *testing.T) {
+	scope.Slow(t)
 	tellOfCopies(t, "schedule: {cron: '@yearly', timeout: 1s}", func(s *copies) {
 		s.fill("n1@h")
 		s.boot("n1@h", "n2@h", "n3@h")
@@ -293,6 +302,7 @@ func TestAJobLeavesANodeWhoseRunIsRefused(t *testing.T) {
 }
 
 func TestAGroupGoesWhereAllItsAppsHaveTheirData(t *testing.T) {
+	scope.Slow(t)
 	tellOfCopies(t, "with: [db]}, db: {", func(s *copies) {
 		s.fill("n1@h")
 		s.boot("n1@h", "n2@h", "n3@h")

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/policy/delivery"
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/policy/config"
 )
 
@@ -21,6 +22,7 @@ func (s *story) allHadBefore(text string) {
 }
 
 func TestBackupIsTheFileThatWasAppliedBefore(t *testing.T) {
+	scope.Slow(t)
 	tell(t, remoteWeb, func(s *story) {
 		own := s.Nodes["n1@h"].File
 		first := s.read(own)
@@ -114,6 +116,7 @@ func TestOlderNodeNeedsTheFlagOnlyForKeysThatItCanNotTry(t *testing.T) {
 }
 
 func TestRefusedEditInPlaceNamesTheWayBack(t *testing.T) {
+	scope.Slow(t)
 	tell(t, remoteWeb, func(s *story) {
 		own := s.Nodes["n1@h"].File
 		good := s.read(own) + "# applied\n"

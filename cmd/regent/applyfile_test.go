@@ -18,6 +18,7 @@ import (
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/internal/policy/delivery"
 	"github.com/regent/regent/internal/testkit/output"
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/internal/testkit/testcookie"
 	"github.com/regent/regent/policy/node"
 )
@@ -96,6 +97,7 @@ func TestApplyInstallsAFileEverywhere(t *testing.T) {
 }
 
 func TestNodeThatWasDownCatchesUp(t *testing.T) {
+	scope.Slow(t)
 	tell(t, remoteWeb, func(s *story) {
 		s.Nodes["n3@h"].Stop()
 		time.Sleep(10 * time.Second)
@@ -111,6 +113,7 @@ func TestNodeThatWasDownCatchesUp(t *testing.T) {
 }
 
 func TestNodeThatReturnsWhileTheCommandWaitsGetsTheFile(t *testing.T) {
+	scope.Slow(t)
 	tell(t, remoteWeb, func(s *story) {
 		s.Nodes["n3@h"].Stop()
 		time.Sleep(10 * time.Second)
@@ -163,6 +166,7 @@ func (s *story) watches(see func(*nats.Msg)) {
 }
 
 func TestLateRefusalPutsTheOldFilesBack(t *testing.T) {
+	scope.Slow(t)
 	tell(t, remoteWeb, func(s *story) {
 		last, old, file := s.Nodes["n3@h"].File, s.read(s.Nodes["n3@h"].File), s.drafts("nodes: all", "nodes: [n2@h]")
 		backup := s.write(s.Nodes["n1@h"].File+delivery.BackupSuffix, "older")
@@ -204,6 +208,7 @@ func TestApplyNeedsTheKeyAndTheCookie(t *testing.T) {
 }
 
 func TestUserOfNATSCanNotReadOrRepeatAFile(t *testing.T) {
+	scope.Slow(t)
 	tell(t, remoteWeb, func(s *story) {
 		old, file := s.read(s.Nodes["n1@h"].File), s.drafts("nodes: all", "nodes: all, env: {PASSWORD: sesame}")
 		var mu sync.Mutex

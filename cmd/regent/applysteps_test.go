@@ -15,6 +15,7 @@ import (
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/internal/policy/loginrate"
 	"github.com/regent/regent/internal/testkit/bubble"
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/internal/testkit/virtual/nodes"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy"
@@ -82,6 +83,7 @@ func sideBySide(t *testing.T, lines []string, begin, end string, order ...string
 }
 
 func TestApplyChangesManyAppsSideBySide(t *testing.T) {
+	scope.Slow(t)
 	const head = "lease: 3s\nkv_outage: 1s\nremote_apply: true\nsync: {optional: [n1@h, n2@h, n3@h], timeout: 20s}\napps:\n  stays: {nodes: all}\n"
 	var apps strings.Builder
 	apps.WriteString("  api: {nodes: [n1@h], after: [db]}\n  db: {nodes: [n1@h]}\n  front: {nodes: [n1@h], after: [api]}\n")

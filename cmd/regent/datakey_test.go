@@ -7,9 +7,12 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/regent/regent/internal/testkit/scope"
 )
 
 func TestAPlannedMoveSaysWhatItHasLost(t *testing.T) {
+	scope.Slow(t)
 	tellOfCopies(t, "", func(s *copies) {
 		s.fill("n1@h")
 		s.boot("n1@h", "n2@h", "n3@h")
@@ -64,6 +67,7 @@ func TestAllNodesOrNoneNameTheData(t *testing.T) {
 }
 
 func TestNoFailoverToANodeThatDoesNotNameTheData(t *testing.T) {
+	scope.Slow(t)
 	tell(t, webOnThree, func(s *story) {
 		s.nameData(true, "n1@h")
 		s.does("reload --all --yes", 0)

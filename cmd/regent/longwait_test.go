@@ -5,11 +5,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/policy/status"
 )
 
 // The owner and its only witness are lost, and then the third node returns.
 func TestWhyNamesTheEndOfALongWait(t *testing.T) {
+	scope.Slow(t)
 	tell(t, webOnThree, func(s *story) {
 		s.Nodes["n3@h"].Stop()
 		time.Sleep(5 * time.Second)

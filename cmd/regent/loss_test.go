@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/regent/regent/internal/testkit/scope"
 )
 
 // runWithCopies leaves web on n1@h, and copies with its newest stamp on the standbys. The app may move back by priority.
@@ -62,6 +64,7 @@ func TestACopyWithTheFinalStampIsComplete(t *testing.T) {
 }
 
 func TestADrainMovesTheOtherApps(t *testing.T) {
+	scope.Slow(t)
 	tellOfCopies(t, "}, db: {nodes: [n1@h, n2@h], after: [web]", func(s *copies) {
 		s.runWithCopies()
 		s.does("start db", 0, "n1@h")
@@ -80,6 +83,7 @@ func TestADrainMovesTheOtherApps(t *testing.T) {
 }
 
 func TestAnAppWaitsForAnOwnerThatWillProbablyReturn(t *testing.T) {
+	scope.Slow(t)
 	shutDown := func(s *copies) { s.Nodes["n1@h"].Stop() }
 	for name, c := range map[string]struct {
 		timeout string
@@ -120,6 +124,7 @@ func TestAnAppWaitsForAnOwnerThatWillProbablyReturn(t *testing.T) {
 }
 
 func TestAnOperatorEndsTheWaitForAnOwner(t *testing.T) {
+	scope.Slow(t)
 	for _, command := range []string{"accept web --on n3@h --yes", "takeover web --to n3@h --lose-data"} {
 		t.Run(command[:6], func(t *testing.T) {
 			tellOfCopies(t, "", func(s *copies) {
@@ -148,6 +153,7 @@ func TestAStartCommandAcceptsNoLoss(t *testing.T) {
 }
 
 func TestAnAppThatFailsOnItsOwnerWaits(t *testing.T) {
+	scope.Slow(t)
 	tellOfCopies(t, "", func(s *copies) {
 		s.runWithCopies()
 		s.Nodes["n1@h"].Stop()
@@ -163,6 +169,7 @@ func TestAnAppThatFailsOnItsOwnerWaits(t *testing.T) {
 }
 
 func TestABrokenStandbyOutdatesNoCopy(t *testing.T) {
+	scope.Slow(t)
 	for name, keys := range map[string]string{"alone": "", "in a group": "with: [db]}, db: {"} {
 		t.Run(name, func(t *testing.T) {
 			tellOfCopies(t, keys, func(s *copies) {
@@ -180,6 +187,7 @@ func TestABrokenStandbyOutdatesNoCopy(t *testing.T) {
 }
 
 func TestAJobReturnsToItsDataBeforeItsNextRun(t *testing.T) {
+	scope.Slow(t)
 	tellOfCopies(t, "schedule: {cron: '@yearly', timeout: 1s}", func(s *copies) {
 		s.fill("n1@h")
 		s.boot("n1@h", "n2@h", "n3@h")
@@ -251,6 +259,7 @@ func TestAnOwnerWithoutItsStampStillHasTheData(t *testing.T) {
 }
 
 func TestAnAppWaitsForADiskThatComesAfterTheBoot(t *testing.T) {
+	scope.Slow(t)
 	tellOfCopies(t, "", func(s *copies) {
 		s.runWithCopies()
 		s.does("drain n1@h --force", 0)
@@ -266,6 +275,7 @@ func TestAnAppWaitsForADiskThatComesAfterTheBoot(t *testing.T) {
 }
 
 func TestACompleteCopyGoesFirst(t *testing.T) {
+	scope.Slow(t)
 	for name, more := range map[string]string{"a job": "", "one that follows an app": ", with: [db]}, db: {"} {
 		t.Run(name, func(t *testing.T) {
 			tellOfCopies(t, "schedule: {cron: '@yearly', timeout: 1s}"+more, func(s *copies) {
@@ -290,6 +300,7 @@ func (s *copies) runJobTwice() {
 }
 
 func TestTheDataOfAJobHoldsTheAppThatItFollows(t *testing.T) {
+	scope.Slow(t)
 	tellOfCopies(t, "schedule: {cron: '@yearly', timeout: 1s}, with: [db]}, db: {", func(s *copies) {
 		s.runJobTwice()
 		s.does("takeover db --to n2@h", 1, "web would lose")
@@ -314,6 +325,7 @@ func TestTheDataOfAJobHoldsTheAppThatItFollows(t *testing.T) {
 }
 
 func TestAGroupUndoesAllStartsOrNone(t *testing.T) {
+	scope.Slow(t)
 	tellOfCopies(t, "with: [db]}, db: {data: 'DIR/db'", func(s *copies) {
 		s.failsOn, s.writes = "n2@h", true
 		s.check(os.MkdirAll(s.dir("n1@h")+"/db/rows", 0o755))

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/regent/regent/internal/testkit/scope"
 )
 
 // edits replaces a text in the file of each node.
@@ -33,6 +35,7 @@ func (s *story) reboots(names ...string) {
 }
 
 func TestNodeRestartsWithAFileThatIsNotApplied(t *testing.T) {
+	scope.Slow(t)
 	tell(t, webOnThree, func(s *story) {
 		s.edits("}]\n", "}, {app: news, nodes: [n2@h]}]\n")
 		s.reboots("n2@h")
@@ -60,6 +63,7 @@ func TestJobWhoseEntryIsRemovedMayRunAnywhere(t *testing.T) {
 }
 
 func TestNodeWithAnotherGroupRunsThatOfTheCluster(t *testing.T) {
+	scope.Slow(t)
 	const both = "distributed: [{app: db, timeout: 0s, nodes: [n1@h, n2@h]}, {app: web, timeout: 0s, nodes: [n1@h, n2@h]}]\n"
 	tell(t, both+"apps: {db: {start_timeout: 1m}, web: {start_timeout: 1m, with: [db]}}\n", func(s *story) {
 		s.runs("web", "n1@h")

@@ -14,6 +14,7 @@ import (
 
 	"github.com/regent/regent/internal/policy/rehearsal"
 	"github.com/regent/regent/internal/testkit/output"
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/internal/testkit/virtual/nodes"
 	"github.com/regent/regent/manager"
 )
@@ -134,6 +135,7 @@ func TestRehearsalProvesEachStandbyAndKeepsThePlacement(t *testing.T) {
 }
 
 func TestFailedRehearsalIsRemembered(t *testing.T) {
+	scope.Slow(t)
 	onStage(t, webOnThree, func(s *stage) {
 		s.faults.Store("web on n2@h", failsToStart)
 		s.does("rehearse web --yes", 1, "n2@h  failed", "the certificate is missing", "n3@h  passed", "1 failed")
@@ -231,6 +233,7 @@ func TestRehearsalOnADrainedNode(t *testing.T) {
 }
 
 func TestRehearsalStartsOnSharedDataButOnNoCopy(t *testing.T) {
+	scope.Slow(t)
 	onStage(t, webOnThree, func(s *stage) {
 		shared, copied := s.t.TempDir(), filepath.Join(s.t.TempDir(), "copy")
 		if err := os.WriteFile(filepath.Join(shared, "rows"), nil, 0o600); err != nil {
@@ -267,6 +270,7 @@ func TestRehearsalStartsOnSharedDataButOnNoCopy(t *testing.T) {
 }
 
 func TestWhyKnowsWhereAnAppHasRun(t *testing.T) {
+	scope.Slow(t)
 	tell(t, webOnThree, func(s *story) {
 		s.does("status", 0, "WHAT", "Go code")
 		if out := s.does("why web", 0, "it consists of: Go code"); strings.Count(out, "the app has never run there") != 2 {
@@ -281,6 +285,7 @@ func TestWhyKnowsWhereAnAppHasRun(t *testing.T) {
 }
 
 func TestRehearsalOfABetterNodeThatHadFailed(t *testing.T) {
+	scope.Slow(t)
 	onStage(t, webOnThree, func(s *stage) {
 		s.faults.Store("web on n1@h", failsToStart)
 		s.does("drain n1@h", 0)
@@ -302,6 +307,7 @@ func TestRehearsalOfABetterNodeThatHadFailed(t *testing.T) {
 }
 
 func TestPassOfABetterNodeDoesNotEndTheRehearsal(t *testing.T) {
+	scope.Slow(t)
 	for home, c := range map[string]struct{ failed, order []string }{
 		"n2@h": {[]string{"n1@h"}, []string{"n3@h", "n1@h"}},
 		"n3@h": {[]string{"n1@h", "n2@h"}, []string{"n2@h", "n1@h"}}, // n2 takes the app, and leads the rehearsal on n1
@@ -327,6 +333,7 @@ func TestPassOfABetterNodeDoesNotEndTheRehearsal(t *testing.T) {
 }
 
 func TestTrialEndsIfTheAppCannotReturn(t *testing.T) {
+	scope.Slow(t)
 	onStage(t, webOnThree, func(s *stage) {
 		s.does("drain n2@h", 0)
 		code, out := s.after("rehearse web --yes --on n2@h --drained", "n2@h", func(func()) { s.does("permit web false --on n1@h", 0) })
@@ -349,6 +356,7 @@ func TestFreeAppReturnsToTheLeaderOfItsRehearsal(t *testing.T) {
 }
 
 func TestJobDoesNotFollowARehearsal(t *testing.T) {
+	scope.Slow(t)
 	onStage(t, webOnThree+"apps: {dump: {schedule: '0 3 * * *', with: [web]}}\n", func(s *stage) {
 		s.does("why dump", 0, "on n1@h")
 		s.does("rehearse dump --yes", 1, "a rehearsal runs no job")
@@ -366,6 +374,7 @@ func TestJobDoesNotFollowARehearsal(t *testing.T) {
 }
 
 func TestTakeoverOverrulesARehearsal(t *testing.T) {
+	scope.Slow(t)
 	onStage(t, webOnThree, func(s *stage) {
 		code, out := s.after("rehearse web --yes", "n2@h", func(func()) {
 			s.does("takeover web --to n2@h", 1, "only for a rehearsal", "returns to n1@h")

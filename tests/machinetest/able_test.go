@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
@@ -115,6 +116,7 @@ func TestFailedStartExcludesANodeOnlyForAWhile(t *testing.T) {
 
 // If the app can start nowhere, the nodes keep trying, with growing pauses.
 func TestPausesBetweenFailedStartsGrow(t *testing.T) {
+	scope.Slow(t)
 	c := threeNodes(t, policy.Restart{}, "n1", "n2")
 	starts := 0
 	c.see = func(s Seen) {
@@ -142,6 +144,7 @@ func TestPausesBetweenFailedStartsGrow(t *testing.T) {
 // The app could start nowhere for a long time, so all nodes have failed many times. When it runs again
 // on one node, the others soon become standbys again.
 func TestBackoffOfFailedNodesShrinksWhenTheAppRuns(t *testing.T) {
+	scope.Slow(t)
 	c := threeNodes(t, policy.Restart{}, "n1", "n2", "n3")
 	for _, n := range c.nodes {
 		n.failStart = 1000

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 )
@@ -113,6 +114,7 @@ func TestAFailedLastCopyCostsOneRestart(t *testing.T) {
 }
 
 func TestAHangingLastCopyCostsAGroupOneRestart(t *testing.T) {
+	scope.Slow(t)
 	forBothMoves(t, func(k *keptCluster, move machine.Command) {
 		k.copiesGo(quickCopy, hangingCopy)
 		k.node("n2").call(move)

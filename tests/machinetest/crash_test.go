@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
@@ -53,6 +54,7 @@ func (c *cluster) runsOn(t *testing.T, want string) {
 
 // The pauses before restarts grow. The nodes must still notice a crash loop.
 func TestPausesDoNotHideACrashLoop(t *testing.T) {
+	scope.Slow(t)
 	for _, limit := range []int{3, 5, 10} {
 		restart := often
 		restart.Max = limit
@@ -317,6 +319,7 @@ func TestSuccessfulStartClearsTheSavedStartFailure(t *testing.T) {
 
 // A permanent app can start only on n3. The exits of n1 and n2 are ten minutes apart.
 func TestLongTimeoutDoesNotStarveTheThirdNode(t *testing.T) {
+	scope.Slow(t)
 	withAndWithout(t, "a long Timeout", func(t *testing.T, long bool) {
 		timeout := time.Minute
 		if long {
@@ -350,6 +353,7 @@ func TestSavedFailureHasAShortBackoffIfTheAppRuns(t *testing.T) {
 // A permanent app can't start on n1, and a supervisor keeps restarting n1. The app must fail over after
 // the applied timeout of 5 s, even if the old config files say infinity.
 func TestFailoverAfterAFailedStartUsesTheAppliedTimeout(t *testing.T) {
+	scope.Slow(t)
 	withAndWithout(t, "infinity in the old files", func(t *testing.T, old bool) {
 		applied := permanentApp(policy.Timeout(5 * time.Second))
 		files := applied

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/status"
@@ -39,6 +40,7 @@ func inBackoff(a status.App) bool {
 }
 
 func TestPausesOfACrashLoopGrowAndGoBack(t *testing.T) {
+	scope.Slow(t)
 	t.Parallel()
 	withAndWithout(t, "other nodes", func(t *testing.T, distributed bool) {
 		app := startedAtBoot(distributedApp(myappSpec))

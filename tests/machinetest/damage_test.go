@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
@@ -226,6 +227,7 @@ func TestStatusShowsTheEpochOfTheInstance(t *testing.T) {
 // The app runs on n2, since it can't start on n1. After the bucket is lost, the next start must not be
 // treated as the app's first start.
 func TestFailedStartAfterALostBucketTriesTheNextNode(t *testing.T) {
+	scope.Slow(t)
 	c := threeNodes(t, policy.Restart{}, "n1", "n2", "n3")
 	c.node("n1").failStart = 1000
 	c.node("n1").crash("", false)
@@ -239,6 +241,7 @@ func TestFailedStartAfterALostBucketTriesTheNextNode(t *testing.T) {
 // The bucket is lost after the start from --start was recorded, but before any node was permitted to
 // claim.
 func TestBootStartSurvivesALostBucketBeforeTheFirstClaim(t *testing.T) {
+	scope.Slow(t)
 	withAndWithout(t, "a lost bucket", func(t *testing.T, lost bool) {
 		c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)))
 		for _, n := range c.nodes {
@@ -258,6 +261,7 @@ func TestBootStartSurvivesALostBucketBeforeTheFirstClaim(t *testing.T) {
 
 // n1 has missed the config apply that added the app. n1 comes back just when the bucket is lost.
 func TestLatestApplySurvivesALostBucket(t *testing.T) {
+	scope.Slow(t)
 	withAndWithout(t, "an earlier apply", func(t *testing.T, earlier bool) {
 		c := clusterWith(t, distributedApp(baseSpec), localApp)
 		c.bootAll()

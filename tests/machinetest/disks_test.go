@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
@@ -21,6 +22,7 @@ var endsOfAMount = []func(*cluster){func(c *cluster) { c.node("n3").step(mounted
 func restarting(a *machine.AppConfig) { a.Restart = policy.Restart{Max: 3, Within: time.Minute} }
 
 func TestForeignMountDelaysARestart(t *testing.T) {
+	scope.Slow(t)
 	for _, end := range endsOfAMount {
 		aloneAndInGroup(t, restarting, func(c *checked) {
 			c.run(10 * time.Second)
@@ -149,6 +151,7 @@ func twoDisks(t *testing.T, otherOn []string, uuids ...[2]string) *checked {
 }
 
 func TestNoNodeMountsTheDiskOfAnotherApp(t *testing.T) {
+	scope.Slow(t)
 	for _, otherOn := range [][]string{{"n3"}, {"n1", "n3"}} { // the other app stays, or fails over at the same time
 		c := twoDisks(t, otherOn, [2]string{"1", "2"}, [2]string{"2", "1"}, [2]string{"2", "2"})
 		c.node("n1").kill()

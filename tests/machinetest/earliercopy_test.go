@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/status"
 )
@@ -65,6 +66,7 @@ func TestEarlierCopyStopsNoOwner(t *testing.T) {
 }
 
 func TestForeignMountDelaysClaimsWhileItsNodeIsUp(t *testing.T) {
+	scope.Slow(t)
 	for _, end := range endsOfAMount {
 		aloneAndInGroup(t, func(a *machine.AppConfig) { a.Start = false }, func(c *checked) {
 			c.run(10 * time.Second)

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/status"
@@ -141,6 +142,7 @@ func TestIneligibleOwnerHandsOver(t *testing.T) {
 }
 
 func TestEligibleCausesNoOutage(t *testing.T) {
+	scope.Slow(t)
 	for name, test := range map[string]func(c *checked){
 		"a cause that all nodes share reaches the owner first": func(c *checked) {
 			c.failsOn(time.Second, "n1")

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/status"
@@ -45,6 +46,7 @@ func TestEqualNodeWithAnotherClockHoldsNoAppBack(t *testing.T) {
 
 // n2 is not in the list of a101, so its files don't say what that app needs.
 func TestAppDoesNotWaitForADependencyThatCannotMove(t *testing.T) {
+	scope.Slow(t)
 	withAndWithout(t, "other files", func(t *testing.T, differ bool) {
 		apps := numberedApps(3, "n1", "n3")
 		apps[0].Spec.Groups, apps[2].Spec.Groups = groupsOf([]string{"n3"}), groupsOf([]string{"n2", "n3"})

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 )
@@ -28,6 +29,7 @@ func farStandby(t *testing.T, count int, sameHost bool) *cluster {
 
 // The time that a write waits for the batch before it does not show an overloaded store. Neither does an election.
 func TestManyAppsFailOverOnASlowLink(t *testing.T) {
+	scope.Slow(t)
 	withAndWithout(t, "an election", func(t *testing.T, election bool) {
 		const count = 30
 		c := farStandby(t, count, true)
@@ -63,6 +65,7 @@ func TestLeaseSurvivesTwoOutages(t *testing.T) {
 }
 
 func TestOneLateRenewalDoesNotSlowDownAFailover(t *testing.T) {
+	scope.Slow(t)
 	c := farStandby(t, 60, false)
 	c.node("n1").kill()
 	c.run(7200 * time.Millisecond)
@@ -88,6 +91,7 @@ func TestOneQuickRenewalDoesNotSlowDownAFailover(t *testing.T) {
 }
 
 func TestLinkBecomesSlowWhenTheFailoverBegins(t *testing.T) {
+	scope.Slow(t)
 	c := farStandby(t, 100, false)
 	n2 := c.node("n2")
 	n2.far.rtt = 0
@@ -112,6 +116,7 @@ func failback(t *testing.T) (c *cluster, n1, n2 *testNode) {
 }
 
 func TestFailbackStopsFewAppsAtOnce(t *testing.T) {
+	scope.Slow(t)
 	c, n1, n2 := failback(t)
 	n1.far.rtt = slowLink
 	for range 600 {
@@ -125,6 +130,7 @@ func TestFailbackStopsFewAppsAtOnce(t *testing.T) {
 }
 
 func TestAppsThatStopSlowlyDoNotBlockAFailback(t *testing.T) {
+	scope.Slow(t)
 	c, n1, n2 := failback(t)
 	n2.slowStop = 10 * c.lease.TTL
 	if c.run(n2.slowStop + 5*c.lease.TTL); len(n1.runIDs()) != 50 {

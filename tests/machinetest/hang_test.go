@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/status"
@@ -36,6 +37,7 @@ func (c *cluster) hangWhereItRuns(app policy.App, limit int) (ended []string) {
 }
 
 func TestHangingStartEndsEachNodeAtMostOnce(t *testing.T) {
+	scope.Slow(t)
 	c := clusterWith(t, startedAtBoot(distributedApp(specOf("web", "n1", "n2", "n3"))))
 	c.muted, c.apps[0].StartLimit = true, time.Hour
 	c.bootAll()
@@ -56,6 +58,7 @@ func TestHangingStartEndsEachNodeAtMostOnce(t *testing.T) {
 }
 
 func TestHangingStartOfAnAppThatCannotMoveEndsItsNodeOnlyTwice(t *testing.T) {
+	scope.Slow(t)
 	withAndWithout(t, "other nodes", func(t *testing.T, others bool) {
 		spec := specOf("web", "n1")
 		if others {

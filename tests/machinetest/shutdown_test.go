@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/status"
@@ -21,6 +22,7 @@ func (n *testNode) exitWith(app policy.App, code int) {
 }
 
 func TestShutdownIsNotTheEndOfAnApp(t *testing.T) {
+	scope.Slow(t)
 	grouped := func(order ...policy.App) []machine.AppConfig {
 		apps := []machine.AppConfig{erlangApp("myapp"), erlangApp("other")}
 		apps[0].Spec.Together, apps[1].Spec.Together = order, order

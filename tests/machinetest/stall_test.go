@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/status"
@@ -212,6 +213,7 @@ func TestNoWitnessesBesideAnOlderNode(t *testing.T) {
 
 // The store loses the claim of n1, which lives on pulses. The earlier owner returns, and hears only the witness.
 func TestLostClaimWaitsForUnheardPulses(t *testing.T) {
+	scope.Slow(t)
 	for _, how := range []string{"boots", "boots, and the witness falls silent", "boots without its store, and the witness falls silent", "was without its store"} {
 		for _, whole := range []bool{false, true} {
 			t.Run(fmt.Sprint(how, whole), func(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/policy/accept"
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/status"
 )
@@ -55,6 +56,7 @@ func TestStopOfALocalAppReportsAFailedCleanup(t *testing.T) {
 }
 
 func TestFailedCleanupBlocksEveryMove(t *testing.T) {
+	scope.Slow(t)
 	causes := map[string]func(c *checked){
 		"crash":    func(c *checked) { c.node("n1").crash("myapp", false) },
 		"shutdown": func(c *checked) { c.node("n1").call(machine.Command{Verb: machine.VerbShutdown}) },

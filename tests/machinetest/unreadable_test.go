@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 )
@@ -215,6 +216,7 @@ func TestNodeThatCannotReadDelaysNoNewApp(t *testing.T) {
 
 // A start failed once on the best node. Later that node can't read the records, and the owner dies.
 func TestOldFailureDoesNotHideAnUnreadableStore(t *testing.T) {
+	scope.Slow(t)
 	withAndWithout(t, "a failed start", func(t *testing.T, failed bool) {
 		c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)))
 		if failed {

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 )
@@ -294,6 +295,7 @@ func TestFailoverDespiteAPurgedSessionRecord(t *testing.T) {
 // The start hangs on all nodes but the last. The last node must get to try before any other node tries
 // again.
 func TestHangingStartsDoNotStarveAStandby(t *testing.T) {
+	scope.Slow(t)
 	for _, bad := range []int{2, 3} {
 		t.Run(fmt.Sprint(bad), func(t *testing.T) {
 			c := newCluster(t, "n1@h", "n2@h", "n3@h", "n4@h")

@@ -3,6 +3,7 @@ package model_test
 import (
 	"testing"
 
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/tests/model"
 	"github.com/regent/regent/tests/model/lease"
 )
@@ -33,6 +34,7 @@ func TestLease(t *testing.T) {
 
 // Each deliberate flaw in the lease protocol must lead to two running instances.
 func TestLeaseFlaws(t *testing.T) {
+	scope.Slow(t)
 	for _, c := range []struct {
 		name  string
 		model lease.Model

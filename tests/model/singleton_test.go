@@ -3,11 +3,13 @@ package model_test
 import (
 	"testing"
 
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/tests/model"
 	"github.com/regent/regent/tests/model/singleton"
 )
 
 func TestOneCopyOfASingletonRuns(t *testing.T) {
+	scope.Slow(t)
 	holds(t, &singleton.Model{})
 	flaws := []singleton.Flaw{singleton.NoCompare, singleton.ClaimsOwned, singleton.ClaimsYoung, singleton.StartsUnread, singleton.CountsFromAck, singleton.FreesEarly}
 	if *everything {
@@ -21,6 +23,7 @@ func TestOneCopyOfASingletonRuns(t *testing.T) {
 }
 
 func TestOneCopyOfASingletonRunsAfterAPowerFailure(t *testing.T) {
+	scope.Slow(t)
 	holds(t, &singleton.Model{PowerFails: true})
 	flaws := []singleton.Flaw{singleton.IgnoresRestart, singleton.StartsInNewTerm}
 	if *everything {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/tests/model"
 	"github.com/regent/regent/tests/model/witness"
 )
@@ -82,6 +83,7 @@ func TestWitnessesAreOfUse(t *testing.T) {
 }
 
 func TestWitnessFlaws(t *testing.T) {
+	scope.Slow(t)
 	for panel, flaws := range map[witness.Set][]witness.Flaw{
 		n1: {witness.HeirIsSilent, witness.TwinOwner},
 		n1 | n2: {

@@ -3,10 +3,13 @@ package sim
 import (
 	"cmp"
 	"testing"
+
+	"github.com/regent/regent/internal/testkit/scope"
 )
 
 // TestJobsFollow simulates the seeds that have a group, and makes its last member a job.
 func TestJobsFollow(t *testing.T) {
+	scope.Slow(t)
 	withJob := func(seed uint64) *Knobs { k := NewKnobs(seed); k.WithJob(); return k }
 	hours := min(*flagHours, 0.5)
 	for seed, left := *flagFrom, cmp.Or(*flagSeeds, 6); left > 0; seed++ {

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"testing"
+
+	"github.com/regent/regent/internal/testkit/scope"
 )
 
 func withCopies(seed uint64) *Knobs {
@@ -22,6 +24,7 @@ func withCopies(seed uint64) *Knobs {
 
 // TestOnlyALostHolderCostsWrites is the short form of TestSim with -copies.
 func TestOnlyALostHolderCostsWrites(t *testing.T) {
+	scope.Slow(t)
 	hours, seeds := min(*flagHours, 1), 6
 	if raceDetector {
 		seeds = 2

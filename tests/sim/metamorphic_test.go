@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
@@ -47,6 +48,7 @@ func undisturbed(*World) {}
 
 // Names of nodes and apps must not matter, except their order.
 func TestRenamingNodesAndAppsChangesNothing(t *testing.T) {
+	scope.Slow(t)
 	names := []node.Name{"a@b", "arthur@x.example", "b@a", "zaphod-2@h", "zaphod_3@h", "zz@h", "zzz@h"}
 	sameSimulations(t, func(k *Knobs) bool {
 		other := map[node.Name]node.Name{}
@@ -75,6 +77,7 @@ func TestRenamingNodesAndAppsChangesNothing(t *testing.T) {
 
 // The nodes of a tuple have equal priority, so their order must not matter.
 func TestOrderOfEqualNodesChangesNothing(t *testing.T) {
+	scope.Slow(t)
 	sameSimulations(t, func(k *Knobs) (changed bool) {
 		for _, s := range k.Specs {
 			for _, g := range s.Groups {
@@ -89,6 +92,7 @@ func TestOrderOfEqualNodesChangesNothing(t *testing.T) {
 // An answer, a change of a record, a report about an app, a proof of death or a report of a closed
 // connection may arrive twice. The duplicate must change nothing.
 func TestDuplicateEventsChangeNothing(t *testing.T) {
+	scope.Slow(t)
 	sameSimulations(t, func(*Knobs) bool { return true }, func(w *World) { w.twice = true })
 }
 
@@ -96,6 +100,7 @@ func TestDuplicateEventsChangeNothing(t *testing.T) {
 // where apps run. The simulations differ in details, so the test compares the placement whenever the
 // cluster has settled.
 func TestHeartbeatFormDoesNotChangePlacement(t *testing.T) {
+	scope.Slow(t)
 	for seed := range uint64(40) {
 		plain := places(seed, heartbeatsUnchanged)
 		for _, cut := range []heartbeatForm{heartbeatsMerged, heartbeatsSplit, heartbeatsTwice} {

@@ -16,6 +16,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/regent/regent/internal/testkit/scope"
 )
 
 var (
@@ -150,6 +152,7 @@ func TestSeeds(t *testing.T) {
 }
 
 func TestSameSeedGivesTheSameSimulation(t *testing.T) {
+	scope.Slow(t)
 	for seed := range uint64(5) {
 		a, b := New(seed+1, NewKnobs(seed+1)), New(seed+1, NewKnobs(seed+1))
 		va, vb := a.Simulate(0.5), b.Simulate(0.5)

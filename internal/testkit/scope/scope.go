@@ -26,7 +26,7 @@ func System(t testing.TB) {
 	t.Skip("SKIPPED: a whole system: make system")
 }
 
-// Slow skips a test that is slow and covers a rare case under "go test -short".
+// Slow skips a slow test under "go test -short". Keep a test of the normal case without it.
 func Slow(t testing.TB) {
 	t.Helper()
 	if testing.Short() {

@@ -4,10 +4,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/policy"
 )
 
 func TestFilesFromBeforeTheFirstCopyAreSetAside(t *testing.T) {
+	scope.Slow(t)
 	t.Parallel()
 	p := newPair(t)
 	p.sh(`echo 1 | tee same newer differs dir; ln -s same link; mkdir "$B/b"; cp -a . "$T"; mkdir file; cd "$T"

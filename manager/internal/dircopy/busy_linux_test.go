@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/testkit/scope"
 )
 
 // churn changes something at random. Many tries fail, such as a write to a directory.
@@ -39,6 +40,7 @@ func (p *pair) churn(r *rand.Rand) {
 }
 
 func TestTheCopyAfterBusyCopiesIsExact(t *testing.T) {
+	scope.Slow(t)
 	t.Parallel()
 	p := newPair(t)
 	r := rand.New(rand.NewPCG(rand.Uint64(), 0))

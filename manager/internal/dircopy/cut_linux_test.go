@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/disk"
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/internal/testkit/wait"
 )
 
@@ -25,6 +26,7 @@ func (p *pair) crashAfter(steps int) {
 }
 
 func TestACommitSurvivesACrashAtEachStep(t *testing.T) {
+	scope.Slow(t)
 	t.Parallel()
 	p := newPair(t)
 	p.sources = append(p.sources, Source{Path: p.source + "2"})
@@ -71,6 +73,7 @@ func TestACommitSurvivesACrashAtEachStep(t *testing.T) {
 }
 
 func TestANewCopyRepairsACommitThatCannotBeCompleted(t *testing.T) {
+	scope.Slow(t)
 	t.Parallel()
 	p := newPair(t)
 	p.sh(`echo 1 | tee a b c`)
@@ -100,6 +103,7 @@ func (p *pair) cutAfter(bytes int64) {
 }
 
 func TestACutCopyIsResumedAndChangesNothing(t *testing.T) {
+	scope.Slow(t)
 	t.Parallel()
 	p := newPair(t)
 	p.random("a", 1<<20)

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/internal/testkit/scope"
 )
 
 // acl lets one more user and one more group read.
@@ -66,6 +68,7 @@ func TestACopyIsExact(t *testing.T) {
 }
 
 func TestOnlyChangesAreFetched(t *testing.T) {
+	scope.Slow(t)
 	t.Parallel()
 	p := newPair(t)
 	p.sh(`mkdir d; echo >d/f; ln d/f g`)
@@ -135,7 +138,10 @@ func (p *pair) checkWritesThroughMemory() {
 	p.copyExactly()
 }
 
-func TestWritesThroughMemoryAreCopied(t *testing.T) { newPair(t).checkWritesThroughMemory() }
+func TestWritesThroughMemoryAreCopied(t *testing.T) {
+	scope.Slow(t)
+	newPair(t).checkWritesThroughMemory()
+}
 
 func TestAYoungFileIsComparedAgain(t *testing.T) {
 	now := time.Unix(1000, 5e8)
@@ -161,6 +167,7 @@ func TestAYoungFileIsComparedAgain(t *testing.T) {
 }
 
 func TestRenamedFilesAreNotMissed(t *testing.T) {
+	scope.Slow(t)
 	t.Parallel()
 	p := newPair(t)
 	p.sh(`mkdir new cur; echo old >old0; mkdir dir; cp -p old0 dir/twin`)
@@ -222,6 +229,7 @@ func TestAWalkNoticesARenameBehindIt(t *testing.T) {
 }
 
 func TestDatabasesAreFound(t *testing.T) {
+	scope.Slow(t)
 	t.Parallel()
 	p := newPair(t)
 	for name, kind := range map[string]string{"any.name": "SQLite", "PG_VERSION": "PostgreSQL", "ibdata1": "MariaDB"} {
@@ -261,6 +269,7 @@ func TestAGoAppKeepsTheLocksOfItsDatabase(t *testing.T) {
 }
 
 func TestAFileThatIsRotatedDuringACopyIsNotMissed(t *testing.T) {
+	scope.Slow(t)
 	t.Parallel()
 	p := newPair(t)
 	p.sh(`echo 1 >log`)

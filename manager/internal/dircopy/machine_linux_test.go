@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/internal/testkit/scope"
 )
 
 const childVariable = "DIRCOPY_TEST_CHILD"
@@ -28,6 +30,7 @@ func rerun(t *testing.T, tests string, attr *syscall.SysProcAttr) {
 }
 
 func TestWithoutRoot(t *testing.T) {
+	scope.Slow(t)
 	const tests = "ACopyIsExact|Memory|SetAside|EachStep|Resumed|Cause|Peer|Links|ReadOnlyParent"
 	rerun(t, tests, &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 65534, Gid: 65534}})
 }
@@ -51,9 +54,13 @@ func TestAReadOnlyParent(t *testing.T) {
 	p.copyExactly("f=2")
 }
 
-func TestMappedFilesOnTmpfs(t *testing.T) { withOwnMounts(t, (*pair).checkWritesThroughMemory) }
+func TestMappedFilesOnTmpfs(t *testing.T) {
+	scope.Slow(t)
+	withOwnMounts(t, (*pair).checkWritesThroughMemory)
+}
 
 func TestASmallDiskAsTheTarget(t *testing.T) {
+	scope.Slow(t)
 	withOwnMounts(t, func(p *pair) {
 		p.sh(`mount -t tmpfs -o size=4M,nr_inodes=50 tmpfs "$T"; echo 2 >"$T/own"; truncate -s 8M holes`)
 		p.random("a", 1<<20)
@@ -103,6 +110,7 @@ func TestAMountInsideTheDataIsRefused(t *testing.T) {
 }
 
 func TestUsersKeepTheirNames(t *testing.T) {
+	scope.Slow(t)
 	withOwnMounts(t, func(p *pair) {
 		p.sh(`mkdir etc; echo >f; echo root:x:5001:5002::/: >etc/passwd; chown 5001:5002 . f; cd "$B"
 			echo web:x:5001:5002::/: >passwd.a; echo web:x:5002: >group.a; touch passwd.b group.b
@@ -127,6 +135,7 @@ func TestUsersKeepTheirNames(t *testing.T) {
 
 // There, the two names of one file can show different inodes.
 func TestEqualFilesInAnOverlayOfTwoFileSystems(t *testing.T) {
+	scope.Slow(t)
 	withOwnMounts(t, func(p *pair) {
 		lower := t.TempDir() + "/b"
 		p.sh(`mkdir d; echo 1 | tee same d/same; cp -a . "$T"; echo 2 >new

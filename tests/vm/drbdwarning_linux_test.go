@@ -29,8 +29,8 @@ ExecStop=/sbin/drbdadm secondary db
 	promotedApps = `apps:
   promote: {unit: promote.service, cleanup: {timeout: 20s, on_failure: block}, nats: false}
   db: {command: [/usr/local/bin/db], with: [promote], mount: {device: /dev/db/rows, path: /srv/db}, nodes: [regent@a, regent@b], nats: false}
-  bare: {command: [sleep, infinity], mount: {device: /dev/drbd0, path: /srv/bare}, nodes: [regent@b], nats: false}
 `
+	bareApp         = "  bare: {command: [sleep, infinity], mount: {device: /dev/drbd0, path: /srv/bare}, nodes: [regent@b], nats: false}\n"
 	appsWithoutDRBD = `apps:
   db: {command: [/usr/local/bin/db], mount: {device: /dev/disk/by-id/shared, path: /srv/db}, nodes: [regent@a, regent@b], nats: false}
 `
@@ -65,13 +65,14 @@ func TestAnAppOnDRBDRunsWithWarnings(t *testing.T) {
 vgcreate --setautoactivation n db /dev/drbd0; lvcreate --name rows --extents 100%FREE db
 mkfs.ext4 -q -E nodiscard /dev/db/rows; vgchange -an db`)
 	a.await("drbdadm secondary db")
-	l.startCluster(promotedApps)
+	l.startCluster(promotedApps + bareApp)
 
 	t.Log("nothing promotes a device by itself")
-	if out, err := l.tryRegent("start", "bare", "--timeout", patience.String()); err == nil || !strings.Contains(out, "is not primary, and regent does not support DRBD") {
+	if out, err := l.tryRegent("start", "bare", "--timeout", patience.String()); err == nil || !strings.Contains(out, "does not support DRBD") {
 		t.Fatalf("got %v\n%s", err, out)
 	}
-	l.regent("stop", "bare")
+	l.awaitCheck(false, `/dev/drbd0 is not primary, and regent does not support DRBD`)
+	l.apply(promotedApps)
 
 	l.regent("start", "db")
 	a.awaitRows()

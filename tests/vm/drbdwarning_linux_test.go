@@ -71,7 +71,13 @@ mkfs.ext4 -q -E nodiscard /dev/db/rows; vgchange -an db`)
 	if out, err := l.tryRegent("start", "bare", "--timeout", patience.String()); err == nil || !strings.Contains(out, "does not support DRBD") {
 		t.Fatalf("got %v\n%s", err, out)
 	}
-	l.awaitCheck(false, `/dev/drbd0 is not primary, and regent does not support DRBD`)
+	l.await("the cause", func() (string, error) {
+		out, _ := l.tryRegent("why", "bare")
+		if !strings.Contains(out, "/dev/drbd0 is not primary, and regent does not support DRBD") {
+			return out, errors.New("why says something else")
+		}
+		return out, nil
+	})
 	l.apply(promotedApps)
 
 	l.regent("start", "db")

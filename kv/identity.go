@@ -51,9 +51,9 @@ func identityOf(created time.Time, id string) policy.Identity {
 func (s *Store) Identity() policy.Identity { return *s.identity.Load() }
 
 // HasIdentity asks the leader whether the bucket has this identity. It makes a single request, so it fits
-// into the time limit of a write also on a slow link. The answer may be old, as that of Read.
-func (s *Store) HasIdentity(ctx context.Context, id policy.Identity) (bool, error) {
-	m, err := s.records.last(ctx, s.prefix+identityKey)
+// into the time limit of a write also on a slow link. The answer may be old, and alt is as in ReadVia.
+func (s *Store) HasIdentity(ctx context.Context, id policy.Identity, alt bool) (bool, error) {
+	m, err := s.through(alt).last(ctx, s.prefix+identityKey)
 	if err != nil {
 		return false, wrap(err, "read %s", identityKey)
 	}

@@ -60,6 +60,8 @@ func (m *Machine) mayClaim(a *app) bool {
 	switch rec := a.rec; {
 	case rec.Want != policy.WantRun || !m.belongsHere(a) || !m.freeByRecord(a) || m.runsElsewhere(a) || m.mayRunLocally(a):
 		return false
+	case m.bucket.lost != "" && m.mayLackAClaim(rec): // only a snapshot shows a recovery's new identity
+		return false
 	case m.placer(a) != m.head(a) && !m.trialHere(m.placer(a)).home.Empty():
 		return false
 	case m.follows(a):
@@ -88,6 +90,12 @@ func (m *Machine) mayClaim(a *app) bool {
 		return false
 	}
 	return best == m.cfg.Self || m.equalDoesNotClaim(a)
+}
+
+// mayLackAClaim reports whether a recovery may have lost the record's latest claim. A recovery raises the epoch
+// of each record that it has, and the others are created again.
+func (m *Machine) mayLackAClaim(rec *policy.AppRecord) bool {
+	return rec.High >= rec.Owner.Epoch+policy.EpochGap || rec.High <= m.bucket.floor
 }
 
 // belongsHere reports whether this node is in the app's list. A job also follows a service that stays on a node outside the list.

@@ -663,6 +663,12 @@ var packageTeeth = []tooth{
 	{name: "package machine: short pauses are forgotten", pkg: "policy/machine", by: "TestNodeKillsItsAppsWhenItsSessionEnds", edits: []edit{
 		{inParts + "lease/deadline.go", "\td := l.session.deadline\n", "\td := &l.session.deadline\n\tif d.Wall > now.Wall {\n\t\td.Wall = now.Wall + d.At.Sub(now.At).Milliseconds()\n\t}\n"},
 	}},
+	{name: "a claim does not wait for the snapshot after a recovery", pkg: "tests/machinetest", by: "TestNoClaimBetweenARecoveryAndItsSnapshot", edits: []edit{
+		{inMachine + "claim.go", "rec.High >= rec.Owner.Epoch+policy.EpochGap || ", ""},
+	}},
+	{name: "a first claim does not wait for the snapshot after a recovery", pkg: "tests/machinetest", by: "TestNoClaimBetweenARecoveryAndItsSnapshot", edits: []edit{
+		{inMachine + "claim.go", " || rec.High <= m.bucket.floor", ""},
+	}},
 	{name: "a lost record is written anew beside a node that may not see it", pkg: "tests/machinetest", by: "TestNobodyTakesTheAppOfANodeThatCannotRead", edits: []edit{
 		{inMachine + "damage.go", "\tcase m.unheardLeaseHolder(a):\n", "\tcase false:\n"},
 	}},

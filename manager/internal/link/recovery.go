@@ -8,13 +8,11 @@ import (
 
 // When may a node write again after a recovery? The recovery gives the bucket a new identity, which makes the node wait
 // for the old leases. But the end of the recovery can reach the node before the snapshot with that identity.
-// In between, the node would claim apps without that wait, and under a session that it can't renew.
-//
-// tests/sim does not cover this order. Its bucket gets a new identity only when it loses all records.
+// In between, the node would begin a session that it can't renew. The machine holds its claims by itself: see mayLackAClaim.
 
 // checkEra fails during a recovery, and afterwards until Watch has delivered the bucket's present identity.
 // It asks the store only until it has succeeded once in an era, and never in a cluster's first era.
-func (s *Store) checkEra(ctx context.Context, b *kv.Store) error {
+func (s *Store) checkEra(ctx context.Context, b *kv.Store, alt bool) error {
 	r := s.Roster.Get()
 	if r.Recovering {
 		return errRecovering
@@ -26,7 +24,7 @@ func (s *Store) checkEra(ctx context.Context, b *kv.Store) error {
 	if delivered == nil {
 		return errRecovering
 	}
-	current, err := b.HasIdentity(ctx, *delivered)
+	current, err := b.HasIdentity(ctx, *delivered, alt)
 	if err != nil {
 		return err
 	}

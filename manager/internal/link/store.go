@@ -174,11 +174,11 @@ func (s *Store) CAS(ctx context.Context, w policy.Write) (policy.Revision, polic
 	if err != nil {
 		return 0, policy.OutcomeUnknown, err
 	}
-	if err := s.checkEra(ctx, b); err != nil {
+	if err := s.checkEra(ctx, b, w.Alt); err != nil {
 		return 0, policy.OutcomeUnknown, err
 	}
 	rev, outcome, err := b.CAS(ctx, w)
-	if err := s.checkEra(ctx, b); err != nil { // a recovery has begun during the write
+	if err := s.checkEra(ctx, b, w.Alt); err != nil { // a recovery has begun during the write
 		return 0, policy.OutcomeUnknown, err
 	}
 	return rev, outcome, err

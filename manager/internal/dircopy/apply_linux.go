@@ -3,15 +3,9 @@ package dircopy
 // How does a target become the new copy? A file that has left the stage is in place, so a second run does only the rest.
 
 import (
-	"fmt"
-	"os"
-	"path/filepath"
-	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
-
-	"github.com/regent/regent/internal/policy/stamp"
 )
 
 type applier struct {
@@ -27,6 +21,9 @@ type applier struct {
 func apply(k *Keeper, s *site, at time.Time) error {
 	a := applier{site: s, keeper: k, time: at, entries: read(s.plan.each)}
 	defer a.entries.stop()
+	if err := a.reopenAside(); err != nil {
+		return err
+	}
 	_, err := a.subtree(a.entries.pop())
 	if a.aside != nil {
 		a.aside.close()
@@ -67,6 +64,9 @@ func (a *applier) subtree(e entry) (stays bool, err error) {
 			return false, err
 		}
 		stays = stays || childStays
+	}
+	if err := a.finishDirAside(e); err != nil {
+		return false, about(e.path, err)
 	}
 	switch {
 	case a.entries.err != nil:
@@ -182,43 +182,4 @@ func (a *applier) vacate(e entry) error {
 		return err
 	}
 	return a.setAside(e.path)
-}
-
-func (a *applier) setAside(path string) error {
-	if a.aside == nil {
-		if err := a.openAside(); err != nil {
-			return err
-		}
-	}
-	for n, free := 2, path; ; n++ {
-		taken, err := a.aside.stat(free)
-		if err != nil {
-			return err
-		}
-		if !taken.exists() {
-			return moveBetween(&a.target, a.aside, path, free)
-		}
-		free = fmt.Sprint(path, ".", n)
-	}
-}
-
-// openAside notes the directory before it makes it, so that no crash can hide it.
-func (a *applier) openAside() error {
-	target, err := os.Readlink(procPath(int(a.target.root)))
-	if err != nil {
-		return err
-	}
-	date := a.time.UTC().Format("2006-01-02T150405.000Z")
-	path := filepath.Join(filepath.Dir(target), fmt.Sprintf("%.50s.set-aside-%s", filepath.Base(target), date))
-	if a.inside {
-		path = filepath.Join(target, stamp.FilePrefix+string(a.keeper.app)+".set-aside-"+date)
-	}
-	if all := a.keeper.Aside(); !slices.Contains(all, path) {
-		if err := save(a.keeper.file(asideFile), append(all, path)); err != nil {
-			return err
-		}
-	}
-	root, err := a.hold(a.home.private(filepath.Base(path), true))
-	a.aside = &tree{root: root, create: true}
-	return err
 }

@@ -96,3 +96,19 @@ func TestAStampThatHasNotReachedTheNextOwnerCoversNoFile(t *testing.T) {
 	p.request.Targets[0].OwnStamp, p.request.Targets[0].Until = true, until
 	p.copyExactly("input=2")
 }
+
+func TestCopyingBackWhatWasSetAsideKeepsTheDirectories(t *testing.T) {
+	t.Parallel()
+	p := newPair(t)
+	p.sh(`mkdir -p html/deep gone; echo 1 | tee html/deep/f gone/f; chmod 751 .; chmod 755 html; chmod 2770 html/deep gone
+		[ "$(id -u)" != 0 ] || chown 33:33 . html/deep`)
+	p.copy()
+	const list = `stat -c '%n %a %u:%g' . html html/deep gone`
+	before := p.sh(list)
+	p.sh(`rm -r gone; cd "$T"; echo 2 | tee html/deep/f gone/f`)
+	p.copy()
+	if after := p.sh(`cp -a '` + p.keeper.Aside()[0] + `'/. .; ` + list); after != before {
+		p.Errorf("the directories are now\n%s\nand were\n%s", after, before)
+	}
+	p.expectAside("gone/f=2", "html/deep/f=2")
+}

@@ -73,6 +73,13 @@ func TestADRBDDeviceGetsAWarningAndStillLoads(t *testing.T) {
 	}
 }
 
+func TestTheUnitThatPromotesDRBDGetsAWarning(t *testing.T) {
+	c := yamlConfig(t, "apps: {a: {unit: drbd-promote@r0.service}}")
+	if !strings.Contains(fmt.Sprint(c.Warnings), "does not support DRBD") || c.Apps[0].Unit != "drbd-promote@r0.service" {
+		t.Errorf("the unit is %q, and the warnings are %v", c.Apps[0].Unit, c.Warnings)
+	}
+}
+
 func TestOversizedDisksAndProjectsGetAShortRefusal(t *testing.T) {
 	long, equal := strings.Repeat("x", 100_000), "{device: /"+strings.Repeat("x", 4000)+", path: /a},"
 	for _, c := range []struct{ keys, want string }{

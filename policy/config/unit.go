@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/regent/regent/internal/policy/drbd"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config/tree"
 )
@@ -50,6 +51,9 @@ func unit(dst *string) field {
 		switch name := d.text(v, expected); {
 		case name == "regent.service":
 			d.errorf(v.At, "regent can't run itself").Hint = "name the service of your program"
+		case strings.HasPrefix(name, "drbd-promote@") && serviceName.MatchString(name):
+			d.warnf(v.At, "%s: %s", tree.Clip(name), drbd.Risk).Hint = drbd.WayOut
+			return name
 		case name == "" || serviceName.MatchString(name):
 			return name
 		case !strings.Contains(name, ".") && serviceName.MatchString(name+".service"):

@@ -117,6 +117,5 @@ umount /srv/db; vgchange -an db`)
 	l.apply(appsWithoutDRBD)
 	l.regent("start", "db")
 	l.awaitCheck(true, `^all is well\n$`)
-	l.regent("drain", b.node())
 	a.awaitRows()
 }

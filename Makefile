@@ -65,7 +65,7 @@ GOTEST = go test -vet=off -count=1 -timeout 20m $(SHORT) $(TESTFLAGS)
 # $(call GATE,PACKAGES) runs tests of whole systems. With AGAIN=0 it repeats none.
 GATE   = tests/gate/run '$(1)' -vet=off -timeout $(if $(SLOW),60m,30m) $(TESTFLAGS)
 
-test: ## run this after each change; needs only Go, and takes about two minutes on two cores
+test: ## run this after each change; needs only Go, and takes two to three minutes on two cores
 	@$(MAKE) --no-print-directory -k -j2 test-packages test-stories
 
 # Most of these tests have small heaps, so Go would collect garbage all the time.

@@ -233,6 +233,7 @@ func TestARefusedStartEndsAlthoughOtherAppsFollow(t *testing.T) {
 }
 
 func TestAReloadKeepsTheAppIfItsNewDirectoryWouldBeRefused(t *testing.T) {
+	scope.Slow(t)
 	tellOfCopies(t, "", func(s *copies) {
 		s.fill("n1@h")
 		s.boot("n1@h", "n2@h", "n3@h")

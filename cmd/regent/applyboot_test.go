@@ -70,6 +70,7 @@ func TestBackupIsTheFileThatWasAppliedBefore(t *testing.T) {
 }
 
 func TestUntriedChangeNeedsTheFlag(t *testing.T) {
+	scope.Slow(t)
 	tell(t, remoteWeb, func(s *story) {
 		old, file := s.read(s.Nodes["n1@h"].File), s.drafts("sync: {", "sync: {mandatory: [n4@h], ")
 		s.does("apply --dry-run "+file, 1, "n4@h", "--allow-untried")
@@ -88,6 +89,7 @@ func TestUntriedChangeNeedsTheFlag(t *testing.T) {
 }
 
 func TestApplyPrintsWarningsOnceAndALineForEachStep(t *testing.T) {
+	scope.Slow(t)
 	tell(t, remoteWeb, func(s *story) {
 		file := s.drafts("apps:\n  web: {nodes: all", "permissions: {nobody: false}\napps:\n  web: {nodes: [n2@h]")
 		const warning = "the permission has no effect"

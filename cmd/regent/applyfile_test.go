@@ -134,6 +134,7 @@ func TestNodeThatReturnsWhileTheCommandWaitsGetsTheFile(t *testing.T) {
 }
 
 func TestSecondCommandWaitsAndFinishesTheWorkOfAKilledOne(t *testing.T) {
+	scope.Slow(t)
 	tell(t, remoteWeb, func(s *story) {
 		last := s.read(s.Nodes["n1@h"].File)
 		// A command is killed after the first node. Its file even drops the key.
@@ -186,6 +187,7 @@ func TestLateRefusalPutsTheOldFilesBack(t *testing.T) {
 }
 
 func TestApplyNeedsTheKeyAndTheCookie(t *testing.T) {
+	scope.Slow(t)
 	tell(t, remoteWeb, func(s *story) {
 		old, file := s.read(s.Nodes["n1@h"].File), s.drafts("nodes: all", "nodes: [n2@h]")
 		stranger := s.write(file+".cookie", testcookie.Of("stranger"))

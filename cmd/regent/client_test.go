@@ -211,6 +211,7 @@ func TestStatusOfALargeCluster(t *testing.T) {
 
 // A busy node is slow to build a status that is larger than one message.
 func TestCommandWaitsForALargeStatus(t *testing.T) {
+	scope.Slow(t)
 	if ownprocess.Done(t) {
 		return
 	}
@@ -245,6 +246,7 @@ func enlarge(doc *status.Document, nodes, apps int) {
 
 // If a node can't give the status, the command shows the node's reason.
 func TestStatusShowsTheErrorOfTheNode(t *testing.T) {
+	scope.Slow(t)
 	if ownprocess.Done(t) {
 		return
 	}
@@ -324,6 +326,7 @@ func TestCommandsReachTheirNode(t *testing.T) {
 // An older node calls the start in the whole cluster a bad request. The command then asks all of the app's
 // nodes that are up. It is not an error if the app is already started on one of them.
 func TestStartAsksEveryNodeOfAnOlderCluster(t *testing.T) {
+	scope.Slow(t)
 	if ownprocess.Done(t) {
 		return
 	}
@@ -432,6 +435,7 @@ func TestBusyNodeIsAskedAgain(t *testing.T) {
 }
 
 func TestTimeoutSaysWhetherThereWasAQuorum(t *testing.T) {
+	scope.Slow(t)
 	if ownprocess.Done(t) {
 		return
 	}

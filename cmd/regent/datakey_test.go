@@ -43,6 +43,7 @@ func (s *story) nameData(named bool, nodes ...string) {
 }
 
 func TestAllNodesOrNoneNameTheData(t *testing.T) {
+	scope.Slow(t)
 	tell(t, webOnThree, func(s *story) {
 		s.nameData(true, "n2@h")
 		s.does("reload --all --yes", 0)

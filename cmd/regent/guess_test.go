@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/regent/regent/internal/testkit/ownprocess"
+	"github.com/regent/regent/internal/testkit/scope"
 )
 
 func TestWrongGuessesGetTheRightWords(t *testing.T) {
@@ -40,6 +41,7 @@ func TestWrongGuessesGetTheRightWords(t *testing.T) {
 }
 
 func TestWrongNodeGetsTheRightOne(t *testing.T) {
+	scope.Slow(t)
 	if ownprocess.Done(t) {
 		return
 	}

@@ -51,6 +51,7 @@ func TestRoutineWorkLeavesAnAppWithItsData(t *testing.T) {
 }
 
 func TestACopyWithTheFinalStampIsComplete(t *testing.T) {
+	scope.Slow(t)
 	tellOfCopies(t, "", func(s *copies) {
 		s.runWithCopies()
 		s.does("stop web", 0)
@@ -143,6 +144,7 @@ func TestAnOperatorEndsTheWaitForAnOwner(t *testing.T) {
 }
 
 func TestAStartCommandAcceptsNoLoss(t *testing.T) {
+	scope.Slow(t)
 	tellOfCopies(t, "", func(s *copies) {
 		s.runWithCopies()
 		s.does("stop web", 0)
@@ -208,6 +210,7 @@ func TestAJobReturnsToItsDataBeforeItsNextRun(t *testing.T) {
 }
 
 func TestSharedDataMovesFreely(t *testing.T) {
+	scope.Slow(t)
 	tell(t, webOnThree, func(s *story) {
 		s.nameData(true, "n1@h", "n2@h", "n3@h")
 		s.does("apply --yes", 0)
@@ -225,6 +228,7 @@ func TestSharedDataMovesFreely(t *testing.T) {
 }
 
 func TestAnAppStaysWithAnOwnerThatHasLeftItsList(t *testing.T) {
+	scope.Slow(t)
 	tellOfCopies(t, "", func(s *copies) {
 		s.runWithCopies()
 		file := s.root + "/list.yaml"
@@ -240,6 +244,7 @@ func TestAnAppStaysWithAnOwnerThatHasLeftItsList(t *testing.T) {
 }
 
 func TestAnOwnerWithoutItsStampStillHasTheData(t *testing.T) {
+	scope.Slow(t)
 	tellOfCopies(t, "", func(s *copies) {
 		s.runWithCopies()
 		s.does("takeover web --to n2@h --lose-data", 0)

@@ -3,6 +3,8 @@ package main
 import (
 	"testing"
 	"time"
+
+	"github.com/regent/regent/internal/testkit/scope"
 )
 
 func TestShellsAreOfferedAppsAndNodes(t *testing.T) {
@@ -16,6 +18,7 @@ func TestShellsAreOfferedAppsAndNodes(t *testing.T) {
 }
 
 func TestHostNameStandsForItsOnlyNode(t *testing.T) {
+	scope.Slow(t)
 	tell(t, "distributed: [{app: web, nodes: [n1@h, n2@h, n3@h, n4@far]}]", func(s *story) {
 		s.Boot("n4@far")
 		time.Sleep(10 * time.Second)

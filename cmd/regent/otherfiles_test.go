@@ -52,6 +52,7 @@ func TestNodeRestartsWithAFileThatIsNotApplied(t *testing.T) {
 }
 
 func TestJobWhoseEntryIsRemovedMayRunAnywhere(t *testing.T) {
+	scope.Slow(t)
 	const entry = ", {app: report, nodes: [n1@h]}"
 	tell(t, "servers: [n1@h, n2@h, n3@h]\ndistributed: [{app: db, nodes: [n1@h]}"+entry+"]\napps: {report: {schedule: '@yearly'}}\n", func(s *story) {
 		s.edits(entry, "")

@@ -163,6 +163,7 @@ func TestFailedRehearsalIsRemembered(t *testing.T) {
 
 // Outside a rehearsal, these ends would stop the app, or end its node.
 func TestEndOnAStandbyOnlyFailsTheRehearsal(t *testing.T) {
+	scope.Slow(t)
 	const yaml = "distributed: [{app: web, timeout: 0s, nodes: [n1@h, n2@h, n3@h]}, {app: db, timeout: 0s, nodes: [n1@h, n2@h, n3@h]}]\n" +
 		"apps: {db: {with: [web], type: permanent, restart: {max: 0}}}\n"
 	onStage(t, yaml, func(s *stage) {
@@ -184,6 +185,7 @@ func TestEndOnAStandbyOnlyFailsTheRehearsal(t *testing.T) {
 }
 
 func TestInterruptedRehearsalBringsTheAppBack(t *testing.T) {
+	scope.Slow(t)
 	onStage(t, webOnThree, func(s *stage) {
 		code, out := s.after("rehearse web --yes", "n2@h", func(interrupt func()) {
 			if Main(s.Context(), []string{"rehearse", "web", "--yes"}, nil, new(bytes.Buffer), new(bytes.Buffer)) != 1 {
@@ -215,6 +217,7 @@ func TestInterruptedRehearsalBringsTheAppBack(t *testing.T) {
 }
 
 func TestRehearsalOnADrainedNode(t *testing.T) {
+	scope.Slow(t)
 	onStage(t, webOnThree, func(s *stage) {
 		s.does("drain n1@h", 0)
 		s.does("permit web false --on n3@h", 0)
@@ -346,6 +349,7 @@ func TestTrialEndsIfTheAppCannotReturn(t *testing.T) {
 }
 
 func TestFreeAppReturnsToTheLeaderOfItsRehearsal(t *testing.T) {
+	scope.Slow(t)
 	onStage(t, webOnThree, func(s *stage) {
 		s.does("takeover web --to n2@h", 0)
 		s.starts.Clear()

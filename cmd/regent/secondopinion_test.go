@@ -9,6 +9,7 @@ import (
 	faults "github.com/regent/regent/internal/policy/fault"
 	"github.com/regent/regent/internal/testkit/natstest"
 	"github.com/regent/regent/internal/testkit/ownprocess"
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy/status"
 )
@@ -22,6 +23,7 @@ func (c *cluster) awaitStatus(t *testing.T, want string) {
 }
 
 func TestStatusPrefersANodeThatHasTheStore(t *testing.T) {
+	scope.Slow(t)
 	if ownprocess.Done(t) {
 		return
 	}
@@ -52,6 +54,7 @@ func TestStatusPrefersANodeThatHasTheStore(t *testing.T) {
 
 // The two servers have no route.
 func TestStatusAsksThroughTheOtherServers(t *testing.T) {
+	scope.Slow(t)
 	if ownprocess.Done(t) {
 		return
 	}

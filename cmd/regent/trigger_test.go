@@ -7,9 +7,11 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/testkit/output"
+	"github.com/regent/regent/internal/testkit/scope"
 )
 
 func TestWaitForARunEndsWhenItsJobIsRemoved(t *testing.T) {
+	scope.Slow(t)
 	const dump = "apps: {dump: {schedule: '0 3 * * *', with: [web]}}\n"
 	tell(t, "remote_apply: true\n"+webOnThree+dump, func(s *story) {
 		var out output.Buffer

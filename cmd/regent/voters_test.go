@@ -5,11 +5,13 @@ import (
 	"testing"
 
 	"github.com/regent/regent/internal/testkit/ownprocess"
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
 
 func TestVotersNamesAnOlderVoter(t *testing.T) {
+	scope.Slow(t)
 	if ownprocess.Done(t) {
 		return
 	}

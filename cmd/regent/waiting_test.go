@@ -12,6 +12,7 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/internal/testkit/ownprocess"
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -45,6 +46,7 @@ func waiting(t *testing.T, args ...string) (expect func(text string)) {
 }
 
 func TestWaitingCommandSaysEachNewReason(t *testing.T) {
+	scope.Slow(t)
 	if ownprocess.Done(t) {
 		return
 	}
@@ -76,6 +78,7 @@ func TestWaitingCommandSaysEachNewReason(t *testing.T) {
 }
 
 func TestWaitingCommandNamesAFrozenNode(t *testing.T) {
+	scope.Slow(t)
 	if ownprocess.Done(t) {
 		return
 	}
@@ -92,6 +95,7 @@ func TestWaitingCommandNamesAFrozenNode(t *testing.T) {
 }
 
 func TestWaitingCommandNamesTheServerWithoutItsPassword(t *testing.T) {
+	scope.Slow(t)
 	if ownprocess.Done(t) {
 		return
 	}
@@ -107,6 +111,7 @@ func TestWaitingCommandNamesTheServerWithoutItsPassword(t *testing.T) {
 }
 
 func TestWatchDoesNotNag(t *testing.T) {
+	scope.Slow(t)
 	if ownprocess.Done(t) {
 		return
 	}

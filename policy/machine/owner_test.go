@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/internal/fitness"
 	"github.com/regent/regent/policy/status"
@@ -385,6 +386,7 @@ func TestLocalRestartKeepsTheClaim(t *testing.T) {
 }
 
 func TestCrashLoopMovesOrStopsTheApp(t *testing.T) {
+	scope.Slow(t)
 	nextNode := func(r *rig, _ *Config) { r.spec.OnCrashLoop = policy.CrashNextNode }
 	crash := func(r *rig) *policy.AppRecord {
 		run, _ := r.owns()

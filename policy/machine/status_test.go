@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 )
@@ -15,6 +16,7 @@ import (
 // moved on. With the race detector, the test also fails if that function shares memory with the
 // machine.
 func TestStatusFuncIgnoresLaterChanges(t *testing.T) {
+	scope.Slow(t)
 	for seed := range uint64(25) {
 		w := newWorld(t, rand.New(rand.NewPCG(seed, 0)).IntN)
 		for range turnsMax {

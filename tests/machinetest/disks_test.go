@@ -65,6 +65,7 @@ func TestForeignMountBarsTheRunsOfAJob(t *testing.T) {
 }
 
 func TestNoAppIsStoppedForAnotherFileSystemButAFreeOneMayTryIt(t *testing.T) {
+	scope.Slow(t)
 	aloneAndInGroup(t, restarting, func(c *checked) {
 		reads := func(uuids ...string) {
 			for i, n := range c.nodes {

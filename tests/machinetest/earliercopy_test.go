@@ -50,6 +50,7 @@ func TestEarlierCopyOutlivesItsNode(t *testing.T) {
 }
 
 func TestEarlierCopyStopsNoOwner(t *testing.T) {
+	scope.Slow(t)
 	aloneAndInGroup(t, func(*machine.AppConfig) {}, func(c *checked) {
 		c.run(10 * time.Second)
 		c.node("n1").kill()

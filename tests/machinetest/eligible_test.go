@@ -256,6 +256,7 @@ func TestAppReturnsToANodeWhoseLinkWasLateAtBoot(t *testing.T) {
 }
 
 func TestAppStartsSoonAfterALinkHasReturnedOnAllNodes(t *testing.T) {
+	scope.Slow(t)
 	aloneAndInGroup(t, func(a *machine.AppConfig) { a.Spec.OnCrashLoop = policy.CrashNextNode }, func(c *checked) {
 		c.run(10 * time.Second)
 		for _, n := range c.nodes {

@@ -77,6 +77,7 @@ func TestOneLateRenewalDoesNotSlowDownAFailover(t *testing.T) {
 }
 
 func TestOneQuickRenewalDoesNotSlowDownAFailover(t *testing.T) {
+	scope.Slow(t)
 	c := farStandby(t, 60, false)
 	n2 := c.node("n2")
 	c.node("n1").kill()

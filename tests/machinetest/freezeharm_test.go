@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 )
@@ -79,6 +80,7 @@ func TestContainerWithItsOwnAddressIsKilledAndSaysSo(t *testing.T) {
 }
 
 func TestAppThatEndsAfterAThawRunsAgain(t *testing.T) {
+	scope.Slow(t)
 	for _, app := range []policy.App{"myapp", "other"} {
 		for _, normal := range []bool{true, false} {
 			t.Run(fmt.Sprint(app, ", normal: ", normal), func(t *testing.T) {

@@ -123,6 +123,7 @@ func TestHangAfterACrashLeavesTheAppToTheNextNode(t *testing.T) {
 }
 
 func TestSecondHangOnOneNodeLeavesTheAppToTheNextNode(t *testing.T) {
+	scope.Slow(t)
 	c := clusterWith(t, numberedApps(1, "n1", "n2", "n3")...)
 	c.apps[0].StartLimit = time.Hour
 	n1 := c.node("n1")

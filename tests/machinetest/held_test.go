@@ -6,11 +6,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 )
 
 func TestHeldAppsCostNothingUntilTheyMayMove(t *testing.T) {
+	scope.Slow(t)
 	const hold = 30 * time.Second
 	for _, kind := range []string{"paused failover", "paused return", "failback"} {
 		t.Run(kind, func(t *testing.T) {

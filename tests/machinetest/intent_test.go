@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
@@ -56,6 +57,7 @@ func TestAbandonedCommandsHaveNoLaterEffect(t *testing.T) {
 // A new cluster has no quorum yet, and an operator gives a start command. When that command times out,
 // --start must still apply.
 func TestTimedOutStartDoesNotCancelTheStartAtBoot(t *testing.T) {
+	scope.Slow(t)
 	for _, manual := range []bool{false, true} {
 		t.Run(fmt.Sprint(manual), func(t *testing.T) {
 			c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)))
@@ -81,6 +83,7 @@ func TestTimedOutStartDoesNotCancelTheStartAtBoot(t *testing.T) {
 
 // An operator repeats a stop while there is no quorum.
 func TestTimedOutStopsChangeNothing(t *testing.T) {
+	scope.Slow(t)
 	for _, stops := range []int{1, 2} {
 		t.Run(fmt.Sprint(stops), func(t *testing.T) {
 			c := threeNodes(t, often, "n1", "n2", "n3")
@@ -119,6 +122,7 @@ func TestStartInTheBarrierDoesNotCancelTheStartAtBoot(t *testing.T) {
 // The app can't start on n1. A start or takeover command on n1 times out, and must not move the app
 // later.
 func TestTimedOutCommandDoesNotClearAFailedStart(t *testing.T) {
+	scope.Slow(t)
 	for _, verb := range []machine.Verb{machine.VerbStart, machine.VerbTakeover} {
 		withAndWithout(t, string(verb), func(t *testing.T, called bool) {
 			c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)))

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 )
@@ -23,6 +24,7 @@ func (r *testRun) idle() machine.JobIdle {
 }
 
 func TestMoveWaitsForTheRunOfAJob(t *testing.T) {
+	scope.Slow(t)
 	for name, ends := range map[string]func(*testNode, *testRun){
 		"the run ends":   func(n *testNode, r *testRun) { n.step(r.idle()) },
 		"its time is up": func(n *testNode, _ *testRun) { n.c.run(22 * time.Second) },

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 )
@@ -28,6 +29,7 @@ func refiledWithoutN3(t *testing.T, rules policy.Rules) *cluster {
 }
 
 func TestNewFilesWaitForALocalCopy(t *testing.T) {
+	scope.Slow(t)
 	t.Run("until its node is back", func(t *testing.T) {
 		c := refiledWithoutN3(t, policy.ErlangRules)
 		c.node("n3").reconnect()

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/status"
@@ -221,6 +222,7 @@ func TestDependencyDoesNotWaitForAPausedFailover(t *testing.T) {
 }
 
 func TestEachMemberOfAGroupCountsInAWave(t *testing.T) {
+	scope.Slow(t)
 	apps := numberedApps(32, "n1+n2", "n3")
 	for group := range slices.Chunk(apps, 4) {
 		for _, a := range group {

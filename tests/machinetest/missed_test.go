@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/policy/missed"
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/status"
@@ -87,6 +88,7 @@ func TestNodeThatHasMissedAnApplyWaitsUntilItCatchesUp(t *testing.T) {
 }
 
 func TestFailoverPrefersNewSettingsButTakesOldOnes(t *testing.T) {
+	scope.Slow(t)
 	afterMissedApply(t, func(v versions) {
 		v.node("n2").kill()
 		v.run(20 * time.Second)
@@ -122,6 +124,7 @@ func TestForecastKnowsThatAnOutdatedNodeIsTheLastResort(t *testing.T) {
 }
 
 func TestOutdatedNodeDoesNotWinAfterAPowerFailure(t *testing.T) {
+	scope.Slow(t)
 	afterMissedApply(t, func(v versions) {
 		v.powerOff()
 		v.run(time.Minute)
@@ -132,6 +135,7 @@ func TestOutdatedNodeDoesNotWinAfterAPowerFailure(t *testing.T) {
 }
 
 func TestLaterApplyCanBringOldSettingsBack(t *testing.T) {
+	scope.Slow(t)
 	afterMissedApply(t, func(v versions) {
 		v.node("n3").kill()
 		v.run(20 * time.Second)
@@ -165,6 +169,7 @@ func TestNodeThatHasMissedAWayBackBarsNobody(t *testing.T) {
 }
 
 func TestRehearsalReturnsToAnOutdatedOwner(t *testing.T) {
+	scope.Slow(t)
 	afterMissedApply(t, func(v versions) {
 		v.node("n3").call(machine.Command{Verb: machine.VerbPermit, App: "myapp"})
 		v.run(5 * time.Second)

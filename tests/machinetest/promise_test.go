@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/status"
@@ -22,6 +23,7 @@ func crashedOnN1(t *testing.T) *cluster {
 }
 
 func TestForecastCountsANodeThatMayTryAgain(t *testing.T) {
+	scope.Slow(t)
 	for _, at := range []string{"n1", "n3"} {
 		c := crashedOnN1(t)
 		f := c.node(at).document().Forecast("n2@h")[0]

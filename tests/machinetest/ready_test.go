@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/status"
@@ -232,6 +233,7 @@ func TestTimedOutRestartOfALocalAppCountsAsACrash(t *testing.T) {
 
 // n3 can't run the app, so only the other nodes see it fail.
 func TestStartOnAnotherNodeFailsInACrashLoop(t *testing.T) {
+	scope.Slow(t)
 	for name, slow := range map[string]time.Duration{"crash": 100 * time.Millisecond, "start_timeout": time.Hour} {
 		t.Run(name, func(t *testing.T) {
 			withAndWithout(t, "a working node", func(t *testing.T, works bool) {

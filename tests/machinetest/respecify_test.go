@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
@@ -61,6 +62,7 @@ var returns = map[string]func(c *cluster, n *testNode){
 // An applied specification moves no running app. When the best node of the new list returns, it
 // takes the app over.
 func TestApplyMovesNothing(t *testing.T) {
+	scope.Slow(t)
 	all := []string{"n1", "n2", "n3"}
 	for _, tc := range []struct {
 		name     string
@@ -197,6 +199,7 @@ func TestAppliedSpecBeatsNewFilesAfterAPowerFailure(t *testing.T) {
 // The nodes boot with a new app in their files and --start. The log tells the operator to apply
 // the files, and the operator does so.
 func TestBootStartOfAnAppThatIsAppliedLater(t *testing.T) {
+	scope.Slow(t)
 	c := clusterWith(t, distributedApp(baseSpec))
 	c.bootAll()
 	c.applyAt("n1", baseSpec)

@@ -126,6 +126,7 @@ func TestFailedCleanupWithoutABlockAllowsAccept(t *testing.T) {
 
 // A reboot ends a mount, so the node may come back clean. But with another data directory, it can't know of the failure.
 func TestOnlyTheSameDataDirectoryLiftsABlockWithoutAReset(t *testing.T) {
+	scope.Slow(t)
 	for name, replaced := range map[string]int{"same": 0, "other": 1} {
 		t.Run(name, func(t *testing.T) {
 			aloneAndInGroup(t, withBlock, func(c *checked) {

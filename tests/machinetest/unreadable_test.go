@@ -121,6 +121,7 @@ func TestNodeThatCannotReadIsNotWaitedFor(t *testing.T) {
 
 // A short heartbeat after a silence says nothing about apps. So n2 can't know yet what n1 runs.
 func TestShortHeartbeatAfterSilenceStartsNoSecondCopy(t *testing.T) {
+	scope.Slow(t)
 	for off := time.Duration(0); off < 2500*time.Millisecond; off += 250 * time.Millisecond {
 		c := threeNodes(t, often, "n2", "n3")
 		n1 := c.node("n1")
@@ -141,6 +142,7 @@ func TestShortHeartbeatAfterSilenceStartsNoSecondCopy(t *testing.T) {
 // n2 misses renewals of n1, and then sees that the session record of n1 is damaged. This does not
 // tell n2 when the last renewal was.
 func TestMissedRenewalsAndDamageStartNoSecondCopy(t *testing.T) {
+	scope.Slow(t)
 	for _, cut := range []bool{false, true} {
 		for off := time.Duration(0); off < 3*time.Second; off += 200 * time.Millisecond {
 			c := threeNodes(t, often, "n1", "n2", "n3")
@@ -204,6 +206,7 @@ func TestOwnerThatCannotReadRestartsNoSecondCopy(t *testing.T) {
 
 // An app becomes distributed while a node can't read the records.
 func TestNodeThatCannotReadDelaysNoNewApp(t *testing.T) {
+	scope.Slow(t)
 	c := clusterWith(t, distributedApp(baseSpec), localApp)
 	c.bootAll()
 	c.node("n3").isolateServer()

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/regent/regent/internal/testkit/scope"
 )
 
 // withKeptCopies has short storms, because each calm tries only one move.
@@ -19,6 +21,7 @@ func withKeptCopies(seed uint64) *Knobs {
 
 // TestPlannedMovesTakeTheDataAlong is the short form of TestSim with -kept.
 func TestPlannedMovesTakeTheDataAlong(t *testing.T) {
+	scope.Slow(t)
 	const hours = 0.5
 	seeds := uint64(5)
 	if raceDetector {

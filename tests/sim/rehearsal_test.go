@@ -1,6 +1,10 @@
 package sim
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/regent/regent/internal/testkit/scope"
+)
 
 // withRehearsals also makes a job of the last member of every second group.
 func withRehearsals(seed uint64) *Knobs {
@@ -13,6 +17,7 @@ func withRehearsals(seed uint64) *Knobs {
 
 // For a longer run, give TestSim the flag -rehearse.
 func TestRehearsals(t *testing.T) {
+	scope.Slow(t)
 	const hours = 0.5
 	var sum Stats
 	for seed := range uint64(6) {

@@ -3,6 +3,7 @@
 package external
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -33,9 +34,13 @@ func fillAccount(t *testing.T, nc *nats.Conn, replicas int) {
 	billing, err := js.CreateConsumer(ctx, "ORDERS", jetstream.ConsumerConfig{Durable: "billing"})
 	rig.Check(t, err)
 	for range 2 {
-		order, err := billing.Next()
+		var order jetstream.Msg
+		wait.For(t, "the client's server knows the way to the consumer", func() bool {
+			order, err = billing.Next()
+			return !errors.Is(err, nats.ErrNoResponders)
+		})
 		rig.Check(t, err)
-		rig.Check(t, order.DoubleAck(ctx))
+		wait.For(t, "the consumer takes the acknowledgement", func() bool { return order.DoubleAck(ctx) == nil })
 	}
 	bucket, err := js.CreateKeyValue(ctx, jetstream.KeyValueConfig{Bucket: "settings", Replicas: replicas})
 	rig.Check(t, err)

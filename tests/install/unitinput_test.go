@@ -167,13 +167,14 @@ func TestUnitsThatRun(t *testing.T) {
 	m.run(t, "sudo regent start db; sudo regent start web; sudo systemctl is-active cache; sudo systemctl is-active web")
 
 	t.Log("a stop shows its journal, and has the timeout of the last reload")
-	m.asRoot(t, "regent stop db >/dev/null 2>&1 &")
+	m.asRoot(t, "(regent stop db; touch /tmp/returned) >/dev/null 2>&1 &")
 	m.awaits(t, "sudo regent logs db", "the last words")
 	t.Log("the owner restores a lost drop-in")
 	m.asRoot(t, "systemctl revert web")
 	m.awaits(t, "sudo systemctl show web --value -p DropInPaths", "zz-regent.conf")
 	m.asRoot(t, "sleep 2; touch /tmp/saved") // longer than the old timeout
 	m.awaits(t, "ls /tmp", "clean")
+	m.awaits(t, "ls /tmp", "returned") // or the command would send its stop again, to the next node
 
 	t.Log("with the restored drop-in, systemd does not restart the unit after a kill")
 	node := m.asRoot(t, noRestart+"systemctl is-active --quiet web; systemctl stop --no-block cache; echo "+theNode)

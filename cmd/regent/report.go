@@ -166,17 +166,17 @@ func (c *client) addCluster(ctx context.Context, a *support.Archive) error {
 		a.Add("status.txt", statusText(doc, noColours))
 		parts.Go(func() { c.addNodes(ctx, a, doc) })
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, reachMax, service.ErrNoQuorum)
+	reading, cancel := context.WithTimeoutCause(ctx, reachMax, service.ErrNoQuorum) // may end before the nodes have answered
 	defer cancel()
 	var stored sync.WaitGroup
 	defer stored.Wait()
 	if c.who.Role != "" && !c.who.Role.Includes(access.Admin) {
 		a.Lacks("verify and specification", errors.New("this needs the role admin"))
 	} else {
-		stored.Go(func() { c.addVerify(ctx, a) })
-		stored.Go(func() { c.addSpecification(ctx, a) })
+		stored.Go(func() { c.addVerify(reading, a) })
+		stored.Go(func() { c.addSpecification(reading, a) })
 	}
-	c.addHistory(ctx, a, doc)
+	c.addHistory(reading, a, doc)
 	return nil
 }
 

@@ -259,7 +259,7 @@ func (w *World) waitForRest(how rest) {
 		}
 		forData := w.dataBound()
 		w.runUntil(w.now + time.Second)
-		if w.Knobs.Kept && w.dataBound() < forData { // a holder was given up, and now gets its data and its app back
+		if w.dataBound() < forData { // a holder was given up: its successor starts only now, and the holder may get its data and its app back
 			healed = w.now
 		}
 	}

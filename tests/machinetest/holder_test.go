@@ -1,6 +1,8 @@
 package machinetest
 
 import (
+	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -236,4 +238,37 @@ func TestAFirstStartWaitsForASecondLookOfABetterNode(t *testing.T) {
 		c.run(2 * time.Second)
 		c.wantInTrace(want + " START myapp normal from= epoch=1")
 	})
+}
+
+// The service needs no data, so it runs on. Its move would start the job on an incomplete copy.
+func TestAServiceStaysWhereItsJobHasLostItsData(t *testing.T) {
+	c := heldByN1(t, func(c *cluster) {
+		c.apps[0].Spec.Schedule = policy.Schedule{Cron: "@daily", Timeout: policy.Duration(time.Second)}
+		c.apps = append(c.apps, startedAtBoot(distributedApp(specOf("vip", "n1", "n2", "n3"))))
+		for _, a := range c.apps {
+			a.Spec.Together = []policy.App{"vip", "myapp"}
+		}
+	})
+	wantServiceOn := func(want string) {
+		t.Helper()
+		if got := c.hosts("vip"); !slices.Equal(got, []string{want}) {
+			c.failWithTrace(fmt.Sprintf("the service runs on %v, want %s", got, want))
+		}
+	}
+	c.node("n1").kill()
+	c.node("n1").boot()
+	c.node("n1").findsData(stamp.Report{State: stamp.Unfit, Problem: "/data is empty or missing", Holder: "n1@h"})
+	c.run(10 * time.Minute)
+	wantServiceOn("n1")
+	doc := c.document("n2")
+	if v := doc.Check(); v.Level != status.AppDown {
+		t.Errorf("the job has no data: %+v", v)
+	}
+	take := machine.Command{Verb: machine.VerbTakeover, App: "vip"}
+	c.order("n2", take, "--lose-data")
+	take.LoseData = true
+	c.order("n2", take, "ok")
+	c.run(10 * time.Second)
+	wantServiceOn("n2")
+	c.wantOn("n2")
 }

@@ -220,6 +220,8 @@ func (w *World) awaitsHolder(a *simNode, d *dataset) bool {
 		return false
 	case d.holder.pid == 0:
 		return w.waitsForEver(d)
+	case w.instanceOn(d.holder, w.groupOf(d.app)[0].app) != nil: // an owner is never given up, even if its job has no data
+		return true
 	}
 	return said.State != stamp.Unfit || said.Holder != d.holder.name || w.waitsForEver(d)
 }

@@ -141,7 +141,8 @@ func (w *World) moveByCommand(m move) {
 	w.commandThen(pick(c, m.standbys...), cmd, func(err *machine.Refusal) { answer = err })
 	w.runUntil(w.now + watchFor)
 	starts = d.starts - starts
-	isAboutOthers := cmd.Verb == machine.VerbDrain && len(w.Knobs.Specs) > len(w.groupOf(d.app)) && answer != nil
+	hasOthers := len(w.Knobs.Specs) > len(w.groupOf(d.app)) || w.switched()
+	isAboutOthers := cmd.Verb == machine.VerbDrain && hasOthers && answer != nil
 	switch {
 	case fault == noCopyFails && isAboutOthers:
 	case fault == noCopyFails:

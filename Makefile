@@ -249,6 +249,7 @@ chaos: ## breaks real clusters in many ways and checks what happens; needs root
 	$(if $(findstring -row,$(CHAOSFLAGS)),,$(MAKE) chaos-leases chaos-pauses)
 
 # Also needs keepalived, loop devices, and a clone with the whole history. CHAOSFLAGS='-run TestLeasePauses' selects one table.
+# Run nothing else in that time: several clusters share the cores, and a stall of the machine at the end of a lease kills their nodes.
 chaos-leases: ## the part of chaos that measures leases: lost machines, pauses, and the writes of an idle disk
 	go test ./tests/chaos -run '^TestLease' -v -count=1 -timeout 60m -leases $(CHAOSFLAGS)
 
@@ -322,9 +323,9 @@ chaos-run: ## ten candidates of regent run with random faults; a failure prints 
 # Takes hours. No test is repeated, and the property tests get random seeds. If a suite fails, the next ones still run. Each one writes to bin/night/SUITE.log.
 # The suites that only compute use the time in which the others wait. Two suites with clusters must not run side by side:
 # they miss their time limits. The suites that measure come first, so that their verdict is early. fuzz is last, because it can use all cores.
-NIGHT_WAITING   = chaos soak chaos-jobs chaos-run soak-calm chaos-address conformance scripted-night examples vm screens installation copies compose-5 compose-containerd oldest-server newest-servers upgrade test system race as-user demo
+NIGHT_WAITING   = soak chaos-jobs chaos-run soak-calm chaos-address conformance scripted-night examples vm screens installation copies compose-5 compose-containerd oldest-server newest-servers upgrade test system race as-user demo
 NIGHT_COMPUTING = teeth sim model lint api fuzz
-NIGHT_ALONE     = long bench-quick sim-large
+NIGHT_ALONE     = chaos long bench-quick sim-large
 IN_TURN = env MAKEFLAGS= $(MAKE) -s $(1:%=night-%)
 night: build ## all suites except bench and vuln; needs root, takes hours, and logs to bin/night
 	@rm -rf bin/night && mkdir bin/night

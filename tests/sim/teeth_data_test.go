@@ -34,7 +34,7 @@ var dataTeeth = []tooth{
 	lossTooth("a shutdown counts as a lost machine", " || mb.hasShutDown():", ":"),
 	lossTooth("a start command accepts a loss", "head.isStopped() || head.startedAgain()", "false"),
 	lossTooth("each drain accepts a loss", " && orderAbout(m, policy.KeyDrain, n).LoseData", ""),
-	{name: "data: copies: the start does not learn who is given up", by: "I5/I6", also: "I6|why", copies: true, edits: []edit{
+	{name: "data: copies: the start does not learn who is given up", by: "I5/I6|C6", also: "I6|why", copies: true, edits: []edit{
 		{inMachine + "run.go", "start.GivenUp = a.givenUp", ""},
 	}},
 	holderTooth("an outage counts as a lost machine", "TestAnAppWaitsForItsHolderAfterAnOutageOfTheMajority", "up <= len(m.cfg.Voters)/2", "up < 0"),

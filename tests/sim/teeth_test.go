@@ -289,7 +289,7 @@ var teeth = []tooth{
 	{name: "certified without proof", by: `S4|I4`, edits: []edit{
 		{inMachine + "failover.go", "\tif in.Gone {\n", "\tif in.Process != \"\" {\n"},
 	}},
-	{name: "ended by another session without the revision", by: `A1/A3|I[134]`, edits: []edit{
+	{name: "ended by another session without the revision", pkg: "policy", by: "TestOnlyTheRecordProvesThatASessionEnded", edits: []edit{
 		{fileRecord, "return rec.Rev > s.SRev", "return true"},
 	}},
 	{name: "a session that was replaced has not ended", by: `I5/I6|I6`, edits: []edit{

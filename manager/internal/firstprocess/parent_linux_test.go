@@ -95,6 +95,9 @@ func TestChildGetsArgumentsInputAndSignals(t *testing.T) {
 }
 
 func TestSignalThatEndsTheChildIsInTheExitCode(t *testing.T) {
+	hangups := make(chan os.Signal, 1)
+	signal.Notify(hangups, syscall.SIGHUP) // under nohup, the program would inherit that the signal is ignored
+	defer signal.Stop(hangups)
 	p := inContainer(t)
 	p.start()
 	p.prints(asChild)

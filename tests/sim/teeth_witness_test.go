@@ -14,7 +14,7 @@ var witnessTeeth = []tooth{
 	{name: "pulse: the witnesses of an unanswered write are not asked", by: `I[14]`, also: `I2`, edits: []edit{
 		{inParts + "lease/pulse.go", "p.needed = p.needed.with(chosen)", ""},
 	}},
-	{name: "pulse: counts although an unanswered write names no witnesses", by: `I[124]`, edits: []edit{
+	{name: "pulse: counts although an unanswered write names no witnesses", by: `I[14]`, also: `I2`, edits: []edit{
 		{inParts + "lease/pulse.go", "p.count && count", "p.count"},
 	}},
 	{name: "pulse: the record's ttl lacks the grace", by: `I[1489]`, edits: []edit{

@@ -302,6 +302,19 @@ func TestAJobLeavesANodeWhoseRunIsRefused(t *testing.T) {
 	})
 }
 
+func TestTheNextRunOfAJobReportsThatItsOnlyDataIsGone(t *testing.T) {
+	scope.Slow(t)
+	tellOfCopies(t, "schedule: {cron: '@yearly', timeout: 1s}", func(s *copies) {
+		s.fill("n1@h")
+		s.boot("n1@h", "n2@h", "n3@h")
+		s.does("trigger web", 0, "n1@h")
+		s.check(os.RemoveAll(s.dir("n1@h")))
+		s.does("trigger web", 0, "n1@h")
+		s.does("status --check", 2, "could not start", "is empty or missing")
+		s.does("why web", 0, "web waits for its data", "regent accept web --on n1@h")
+	})
+}
+
 func TestAGroupGoesWhereAllItsAppsHaveTheirData(t *testing.T) {
 	scope.Slow(t)
 	tellOfCopies(t, "with: [db]}, db: {", func(s *copies) {

@@ -30,6 +30,7 @@ type tooth struct {
 	edits []edit
 	also  string // like by, for side effects of the bug. They don't count: the search continues with the next seed
 	pkg   string // path relative to the module's root; empty means tests/sim
+	skip  int    // for a bug that few seeds show: the search leaves out this many seeds
 
 	singleton bool // the simulation is that of tests/sim/singleton
 	rehearse  bool // the simulation has rehearsals
@@ -133,7 +134,7 @@ func bite(t *testing.T, tt *tooth) {
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("build: %v\n%s", err, out)
 	}
-	tt.search(t, bin, 1)
+	tt.search(t, bin, tt.skip+1)
 }
 
 // search runs the broken simulation from the given seed, until it reports a violation that counts.
@@ -141,7 +142,7 @@ func (tt *tooth) search(t *testing.T, bin string, from int) {
 	t.Helper()
 	seeds, args := singletonSeeds, []string{"-test.run", "^TestSim$", "-test.v", "-test.timeout", "1h", fmt.Sprint("-from=", from)}
 	if !tt.singleton {
-		seeds, args = toothSeeds, append(args, fmt.Sprint("-hours=", toothHours), fmt.Sprint("-rehearse=", tt.rehearse), fmt.Sprint("-copies=", tt.copies), fmt.Sprint("-kept=", tt.kept))
+		seeds, args = tt.skip+toothSeeds, append(args, fmt.Sprint("-hours=", toothHours), fmt.Sprint("-rehearse=", tt.rehearse), fmt.Sprint("-copies=", tt.copies), fmt.Sprint("-kept=", tt.kept))
 	}
 	run := exec.CommandContext(t.Context(), bin, append(args, fmt.Sprint("-seeds=", seeds+1-from))...)
 	run.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=400")
@@ -152,7 +153,7 @@ func (tt *tooth) search(t *testing.T, bin string, from int) {
 	}
 	switch {
 	case err == nil:
-		t.Errorf("not noticed in %d simulations\n%s", seeds, out)
+		t.Errorf("not noticed up to seed %d\n%s", seeds, out)
 	case m == nil:
 		t.Errorf("no violation was reported: %v\n%.3000s", err, out)
 	case breaks(tt.also):
@@ -289,7 +290,8 @@ var teeth = []tooth{
 	{name: "certified without proof", by: `S4|I4`, edits: []edit{
 		{inMachine + "failover.go", "\tif in.Gone {\n", "\tif in.Process != \"\" {\n"},
 	}},
-	{name: "ended by another session without the revision", pkg: "policy", by: "TestOnlyTheRecordProvesThatASessionEnded", edits: []edit{
+	// Outdated session records are common. But a claim also needs a silent owner, and few seeds have both at once.
+	{name: "ended by another session without the revision", by: `A1/A3|I[134]`, skip: 240, edits: []edit{
 		{fileRecord, "return rec.Rev > s.SRev", "return true"},
 	}},
 	{name: "a session that was replaced has not ended", by: `I5/I6|I6`, edits: []edit{

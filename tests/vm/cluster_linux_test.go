@@ -5,13 +5,14 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 )
 
-// The emulation needs a long lease.
+// The emulation needs a long lease: the start of a unit can stall a machine for ten seconds, and a cleanup takes 20 s of the lease.
 const clusterConfig = `hosts: {a: 10.0.0.1, b: 10.0.0.2, c: 10.0.0.3}
 servers: [regent@a, regent@b]
 arbiter: regent@c
-lease: 30s
+lease: 50s
 `
 
 // startCluster starts the arbiter, and enables regent's service on both machines. The text is the key "apps" of cluster.yaml.
@@ -74,6 +75,16 @@ func (l *lab) regent(args ...string) {
 		l.t.Fatalf("regent %v: %v\n%s", args, err, out)
 	}
 	l.t.Logf("regent %v\n%s", args, out)
+}
+
+// start starts an app. An emulated machine often misses heartbeats, and the command then ends without waiting for the app.
+func (l *lab) start(app string) {
+	l.t.Helper()
+	out, err := l.tryRegent("start", app, "--timeout", patience.String())
+	if err != nil && !strings.Contains(out, "is started, and runs as soon as a node can run it") {
+		l.t.Fatalf("regent start %s: %v\n%s", app, err, out)
+	}
+	l.t.Logf("regent start %s\n%s", app, out)
 }
 
 // awaitWell waits until the status reports no trouble.

@@ -80,7 +80,7 @@ mkfs.ext4 -q -E nodiscard /dev/db/rows; vgchange -an db`)
 	})
 	l.apply(promotedApps)
 
-	l.regent("start", "db")
+	l.start("db")
 	a.awaitRows()
 	l.awaitCheck(true, `notice: db on regent@a: /dev/drbd0: regent does not support DRBD`)
 
@@ -115,7 +115,7 @@ umount /srv/db; vgchange -an db`)
 		m.await("drbdadm down db && rm /etc/drbd.d/db.res")
 	}
 	l.apply(appsWithoutDRBD)
-	l.regent("start", "db")
+	l.start("db")
 	l.awaitCheck(true, `^all is well\n$`)
 	a.awaitRows()
 }

@@ -96,7 +96,7 @@ func (r recipe) losesNoRow(l *lab) {
 	}
 	lacksDevice := "test ! -e " + r.device
 	l.startCluster(r.apps)
-	l.regent("start", "db")
+	l.start("db")
 	l.a.awaitRows()
 	l.awaitWell()
 	l.b.run(lacksDevice)

@@ -43,6 +43,7 @@ type ledger struct {
 
 	holder node.Name
 	latest content
+	named  []policy.Time // the writes that a start has reported as lost
 }
 
 func TestEachLossNeedsConsentAndIsReported(t *testing.T) {
@@ -143,12 +144,22 @@ func (l *ledger) checkLosses(start stamp.Start) {
 		l.fail(n, "loses %d writes, although it has not given up %s", len(lost), l.holder)
 	case len(said) != 1 || said[0].Holder != l.holder:
 		l.fail(n, "loses %d writes of %s, but reports %v", len(lost), l.holder, said)
-	case said[0].From > lost[0] || said[0].To < lost[len(lost)-1]:
+	case !l.covers(said[0], lost):
 		l.fail(n, "loses the writes at %d, but reports the span from %d to %d", lost, said[0].From, said[0].To)
 	default:
 		l.note("loss", n)
+		l.named = append(l.named, lost...)
 		l.counts["lost writes"] += len(lost)
 	}
+}
+
+// covers reports whether a span has all lost writes. Accepted data may bring back writes that were reported as lost.
+// If the operator then accepts other data, the span need not name them again.
+func (l *ledger) covers(span stamp.Loss, lost []policy.Time) bool {
+	return !slices.ContainsFunc(lost, func(w policy.Time) bool {
+		isNamed := l.record.Accepted != "" && slices.Contains(l.named, w)
+		return w > span.To || w < span.From && !isNamed
+	})
 }
 
 func (l *ledger) save(n node.Name) {

@@ -1,6 +1,7 @@
 package vm
 
 import (
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -85,6 +86,22 @@ func (l *lab) start(app string) {
 		l.t.Fatalf("regent start %s: %v\n%s", app, err, out)
 	}
 	l.t.Logf("regent start %s\n%s", app, out)
+}
+
+// ownerAndStandby waits until an app runs. Of equal nodes, the one that is ready first gets it.
+func (l *lab) ownerAndStandby(app string) (owner, standby *machine) {
+	l.t.Helper()
+	said := l.await("an owner", func() (string, error) {
+		out, err := l.tryRegent("why", app)
+		if err == nil && !strings.Contains(out, app+" runs on ") {
+			err = errors.New("the app does not run")
+		}
+		return out, err
+	})
+	if strings.Contains(said, app+" runs on "+l.b.node()) {
+		return l.b, l.a
+	}
+	return l.a, l.b
 }
 
 // awaitWell waits until the status reports no trouble.

@@ -323,9 +323,9 @@ chaos-run: ## ten candidates of regent run with random faults; a failure prints 
 # Takes hours. No test is repeated, and the property tests get random seeds. If a suite fails, the next ones still run. Each one writes to bin/night/SUITE.log.
 # The suites that only compute use the time in which the others wait. Two suites with clusters must not run side by side:
 # they miss their time limits. The suites that measure come first, so that their verdict is early. fuzz is last, because it can use all cores.
-NIGHT_WAITING   = soak chaos-jobs chaos-run soak-calm chaos-address conformance scripted-night examples vm screens installation copies compose-5 compose-containerd oldest-server newest-servers upgrade test system race as-user demo
+NIGHT_WAITING   = soak chaos-jobs chaos-run soak-calm chaos-address conformance scripted-night examples screens installation copies compose-5 compose-containerd oldest-server newest-servers upgrade test system race as-user demo
 NIGHT_COMPUTING = teeth sim model lint api fuzz
-NIGHT_ALONE     = chaos long bench-quick sim-large
+NIGHT_ALONE     = chaos vm long bench-quick sim-large
 IN_TURN = env MAKEFLAGS= $(MAKE) -s $(1:%=night-%)
 night: build ## all suites except bench and vuln; needs root, takes hours, and logs to bin/night
 	@rm -rf bin/night && mkdir bin/night

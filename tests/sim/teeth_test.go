@@ -290,7 +290,7 @@ var teeth = []tooth{
 	{name: "certified without proof", by: `S4|I4`, edits: []edit{
 		{inMachine + "failover.go", "\tif in.Gone {\n", "\tif in.Process != \"\" {\n"},
 	}},
-	// Outdated session records are common. But a claim also needs a silent owner, and few seeds have both at once.
+	// Few seeds show this bug. The first one is 244.
 	{name: "ended by another session without the revision", by: `A1/A3|I[134]`, skip: 240, edits: []edit{
 		{fileRecord, "return rec.Rev > s.SRev", "return true"},
 	}},

@@ -42,7 +42,7 @@ func (m *machine) powerOn() {
 	m.lab.t.Helper()
 	args := []string{
 		"-accel", "tcg", "-m", "1G", "-nodefaults", "-display", "none", "-no-reboot",
-		"-cpu", "qemu64,-cx16", // qemu 7.2 can damage the flags after cmpxchg16b, and the kernel then panics in its allocator
+		"-cpu", "qemu64,-cx16", // under qemu 7.2 the kernel can panic in its allocator, and the emulated cmpxchg16b is the suspect
 		"-kernel", filepath.Join(m.lab.image, "vmlinuz"), "-initrd", "initramfs",
 		"-append", fmt.Sprintf("%s name=%s number=%d", kernelFlags, m.name, m.number),
 		"-serial", "stdio", "-chardev", "file,id=said,append=on,path=" + m.name + ".said", "-serial", "chardev:said",

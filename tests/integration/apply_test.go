@@ -6,6 +6,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/regent/regent/internal/testkit/wait"
@@ -81,4 +82,40 @@ func TestApply(t *testing.T) {
 	edit("apps:\n", "allow_exec: true\napps:\n")
 	says(1, "apply --yes", "disk need a longer lease", "allow_exec is not applied")
 	m.Until("db runs on", clients["node1@lxw"], rig.RunsOn("db", "node2@lxw"))
+}
+
+// A node that is silent during an apply keeps the app that the others remove.
+func TestSecondApplyRemovesWhatASilentNodeKept(t *testing.T) {
+	rig.Slow(t)
+	t.Parallel()
+	m := newHost(t)
+	clients := m.Configure("c.yaml", inOrder+announcer, three...)
+	nodes := m.threeWith("c.yaml")
+	m.Ready(clients, "myapp")
+	first, third, original := clients["node1@lxw"], clients["node3@lxw"], m.Read("c.yaml")
+	apply := func(file string) {
+		t.Helper()
+		m.Write("c.yaml", file)
+		r := m.Run("apply", "--yes", "--server", first)
+		t.Logf("$ regent apply\n%s%s", r.Out, r.ErrOut)
+		if r.Code != 0 {
+			t.Fatalf("exit code %d", r.Code)
+		}
+	}
+	apply(strings.NewReplacer(
+		"distributed: [", "distributed: [{app: db, nodes: [node2@lxw, node3@lxw]}, ",
+		"apps:\n", "apps:\n  db: {command: [lone]}\n").Replace(original))
+	m.Until("db runs", first, rig.RunsOn("db", "node2@lxw"))
+
+	pause(t, nodes["node3@lxw"].PID)
+	m.Until("node3 is silent", first, func(d manager.ClusterStatus) bool { return d.Quorum.OK && !d.FindNode("node3@lxw").State.Alive() })
+	apply(original)
+	signal(t, syscall.SIGCONT, nodes["node3@lxw"].PID)
+	m.Until("node3 has read the stop, and has other settings", first, func(d manager.ClusterStatus) bool {
+		return d.Quorum.OK && d.FindNode("node3@lxw").State.Alive() && len(d.Apps) == 1 && len(d.Files) > 0
+	})
+	t.Log(m.Run("status", "--server", first).Out)
+
+	apply(original)
+	m.Until("only myapp is left", third, func(d manager.ClusterStatus) bool { return len(d.Apps) == 1 && len(d.Files) == 0 })
 }

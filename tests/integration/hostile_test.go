@@ -251,6 +251,17 @@ func heap() uint64 {
 	return s.HeapAlloc
 }
 
+// keptHeap returns the least of several readings, because a single one can include messages that are still on their way.
+func (m *mallory) keptHeap() uint64 {
+	m.t.Helper()
+	least := heap()
+	for range 3 {
+		m.settle()
+		least = min(least, heap())
+	}
+	return least
+}
+
 // messages sends malformed or false messages to every subject that a node reads.
 func (m *mallory) messages() {
 	before, begin := m.state(), heap()
@@ -278,7 +289,7 @@ func (m *mallory) messages() {
 	if s := m.ear.Stats(); s.Malformed < 50 || s.Foreign < 40 {
 		m.t.Errorf("dropped heartbeats are not counted: %+v", s)
 	}
-	if now := heap(); now > begin+64<<20 {
+	if now := m.keptHeap(); now > begin+64<<20 {
 		m.t.Errorf("heap grew from %d to %d bytes", begin, now)
 	}
 	for _, n := range nodeNames {
@@ -465,7 +476,7 @@ func (m *mallory) ghosts() {
 		}
 	}
 	m.unmoved(before)
-	if now := heap(); now > begin+64<<20 {
+	if now := m.keptHeap(); now > begin+64<<20 {
 		m.t.Errorf("%d ghosts grew the heap from %d to %d MiB", ghosts, begin>>20, now>>20)
 	}
 }

@@ -42,6 +42,7 @@ type app struct {
 	fitness      fitness.State
 	data         stamp.Report // see DataChecked
 	holderData   stamp.Report // the last report of another node that had the data; it outlasts that node
+	sawCopy      bool         // some report has depended on a holder; without one, anyHolder need not search them
 	releasedAt   policy.Time  // when this node learned that the app is free; 0: another node has it
 	givenUp      node.Name    // see noteGivenUp
 	move         copying.Move // only in the head of a group

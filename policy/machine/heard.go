@@ -255,6 +255,7 @@ func (a *app) setReport(n node.Name, said *AppHeartbeat) {
 		a.reports = slices.Concat(before, after)
 	} else {
 		a.reports, a.reported = slices.Concat(before, reports{{n, said}}, after), max(a.reported, said.Epoch)
+		a.sawCopy = a.sawCopy || dependsOnHolder(said.Data)
 		if said.Data.Holds {
 			a.holderData = said.Data
 		}

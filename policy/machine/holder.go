@@ -270,10 +270,12 @@ func (m *Machine) tellsIncomplete(a *app) bool {
 // anyHolder asks about the holder of each incomplete copy.
 func (m *Machine) anyHolder(a *app, is func(*member) bool) bool {
 	fits := func(r stamp.Report) bool {
-		return (r.Incomplete || r.Final) && r.Holder != m.cfg.Self && is(m.memberOf[r.Holder])
+		return dependsOnHolder(r) && r.Holder != m.cfg.Self && is(m.memberOf[r.Holder])
 	}
-	return fits(a.data) || m.anyReport(a, func(_ *member, ab *AppHeartbeat) bool { return fits(ab.Data) })
+	return fits(a.data) || a.sawCopy && m.anyReport(a, func(_ *member, ab *AppHeartbeat) bool { return fits(ab.Data) })
 }
+
+func dependsOnHolder(r stamp.Report) bool { return r.Incomplete || r.Final }
 
 // staysWithData reports whether only incomplete copies keep the app on node n.
 func (m *Machine) staysWithData(a *app, n node.Name) bool {

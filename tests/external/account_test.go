@@ -24,6 +24,7 @@ func (w *world) runsAll(login ...string) {
 	w.T.Helper()
 	w.node("node1", append(login, "--start", app, "--new-cluster")...)
 	w.waitStart(1, []string{"node1"}, "normal")
+	w.waitShownRunning(login...)
 	w.must(append([]string{"restart", app}, login...)...)
 	w.waitEvents("app_started", login...)
 	w.must(append(append([]string{"run", "once", "--lease", "4s"}, login...), "--", "true")...)

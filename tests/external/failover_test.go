@@ -115,7 +115,7 @@ func (r *threeNodes) begin(replicas int, leaders []string) {
 	r.t.Helper()
 	r.command("start", app, "--all")
 	first := r.w.waitStart(1, []string{"node1"}, "normal")
-	doc := r.w.waitStatus("a quorum", func(status.Document) bool { return true }, r.client...)
+	doc := r.w.waitShownRunning(r.client...)
 	q, a := doc.Quorum, doc.Apps[0]
 	if q.Mode != status.External || !q.OK || q.Servers != replicas || !slices.Contains(leaders, q.Leader) {
 		r.t.Errorf("quorum %+v, want %d external servers led by one of %v", q, replicas, leaders)

@@ -137,6 +137,15 @@ func (w *world) waitStatus(what string, ok func(status.Document) bool, login ...
 		func(doc status.Document) bool { return doc.Quorum.OK && ok(doc) })
 }
 
+// waitShownRunning waits until the status shows that the app runs. On a busy machine, the status lags behind the start.
+func (w *world) waitShownRunning(login ...string) status.Document {
+	w.T.Helper()
+	return w.waitStatus("the app runs", func(doc status.Document) bool {
+		a := doc.FindApp(app)
+		return a != nil && a.State == status.AppRunning
+	}, login...)
+}
+
 // waitSessions waits until exactly these nodes are up, each with a session. It returns the
 // sessions. The names must be sorted.
 func (w *world) waitSessions(names []string, login ...string) map[string]string {

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/regent/regent/internal/policy/copying"
+	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/internal/policy/missed"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
@@ -217,7 +217,7 @@ func sanitizeApps(in []machine.AppHeartbeat) (apps []machine.AppHeartbeat) {
 	return apps
 }
 
-func sanitizeCopy(r copying.Report) copying.Report {
+func sanitizeCopy(r appdata.CopyReport) appdata.CopyReport {
 	r.Failure, r.Error = truncateAt(idMax, r.Failure), truncateText(r.Error)
 	r.Database.Kind, r.Database.Path = labelOrEmpty(r.Database.Kind, idMax), truncateText(r.Database.Path)
 	r.Aside = truncateText(r.Aside)

@@ -15,10 +15,9 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/regent/regent/internal/policy/copying"
+	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/internal/policy/fault"
 	"github.com/regent/regent/internal/policy/missed"
-	"github.com/regent/regent/internal/policy/stamp"
 	"github.com/regent/regent/internal/policy/standby"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
@@ -34,11 +33,11 @@ func fullBeat() machine.Heartbeat {
 		N: 17, Phase: machine.PhaseUp, Hidden: true, Full: true,
 		Digest: "sha256-3b1f", Files: "sha256-77aa", Spec: 41, Version: "1.0.0", Since: 1767366245123,
 		Apps: []machine.AppHeartbeat{
-			{App: "copied", Round: copying.Round{ID: 9, Last: true}, LosesData: true, Data: stamp.Report{State: stamp.Fit, Copy: copying.Report{
-				Every: 60e9, Made: 1767366245123, Failure: copying.Full, Error: "no room", Database: copying.Database{Kind: "SQLite", Path: "/srv/a/db"}, Aside: "/srv/a.set-aside",
+			{App: "copied", Round: appdata.Round{ID: 9, Last: true}, LosesData: true, Data: appdata.Report{State: appdata.Fit, Copy: appdata.CopyReport{
+				Every: 60e9, Made: 1767366245123, Failure: appdata.Full, Error: "no room", Database: appdata.Database{Kind: "SQLite", Path: "/srv/a/db"}, Aside: "/srv/a.set-aside",
 			}}},
 			{App: "crashed", Crashes: machine.CrashReport{Last: status.Exit{Time: 1767366245123, Status: 1, Reason: "ended"}, Down: true, Restarts: 2}},
-			{App: "data", Data: stamp.Report{State: stamp.Unfit, Problem: "/srv/a is old", IsCopy: true, Lag: 2e9, Since: 3, Start: 4, Age: 5e9, Blank: 1}},
+			{App: "data", Data: appdata.Report{State: appdata.Unfit, Problem: "/srv/a is old", IsCopy: true, Lag: 2e9, Since: 3, Start: 4, Age: 5e9, Blank: 1}},
 			{App: "failed", Started: true, Type: policy.Permanent, Unable: status.StandingFailed, Retry: true, Error: "exit status 1: \"no\" <disk>", Fault: fault.CrashLoop, Epoch: 3},
 			{App: "frozen", Epoch: 5, Ending: true, Frozen: true, Survival: status.Survival{PauseMS: 1500, Killed: "has a mount", HeadStartMS: 3000, Yields: true}},
 			{App: "local", Started: true, Type: policy.Temporary, Running: true},
@@ -201,7 +200,7 @@ func TestUnreadableHeartbeatFieldsAreSkipped(t *testing.T) {
 		{"a new restart type", `"apps":[{"app":"a","started":true,"type":"eternal"}]`, app(machine.AppHeartbeat{App: "a", Started: true})},
 		{"a new standing", `"apps":[{"app":"a","unable":"tired"}]`, app(machine.AppHeartbeat{App: "a", Unable: "tired"})},
 		{"a long error", `"apps":[{"app":"a","error":"` + long + `"}]`, app(machine.AppHeartbeat{App: "a", Error: long[:textMax-3] + "…"})},
-		{"a long problem of the data", `"apps":[{"app":"a","data":{"state":"\n","problem":"` + long + `"}}]`, app(machine.AppHeartbeat{App: "a", Data: stamp.Report{Problem: long[:textMax-3] + "…"}})},
+		{"a long problem of the data", `"apps":[{"app":"a","data":{"state":"\n","problem":"` + long + `"}}]`, app(machine.AppHeartbeat{App: "a", Data: appdata.Report{Problem: long[:textMax-3] + "…"}})},
 		{"what is no app", `"apps":[{"app":"a.b"},{"app":"b"}]`, app(machine.AppHeartbeat{App: "b"})},
 		{"an app twice", `"apps":[{"app":"a"},{"app":"a","started":true}]`, app(machine.AppHeartbeat{App: "a"})},
 		{"an epoch without a next one", `"apps":[{"app":"a","epoch":18446744073709551615},{"app":"b"}]`, app(machine.AppHeartbeat{App: "b"})},

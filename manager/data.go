@@ -8,11 +8,9 @@ import (
 
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/internal/policy/accept"
+	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/internal/policy/rehearsal"
-	"github.com/regent/regent/internal/policy/stamp"
-	"github.com/regent/regent/manager/internal/copies"
-	"github.com/regent/regent/manager/internal/stamps"
-	"github.com/regent/regent/manager/internal/stream"
+	"github.com/regent/regent/manager/internal/storage"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/machine"
@@ -21,15 +19,15 @@ import (
 )
 
 // newStamps connects the stamps of the apps' data to the node's other parts.
-func (n *Node) newStamps() *stamps.Stamper {
-	return stamps.New(stamps.Settings{
-		Self: n.Name(), Open: func() (stamps.Store, error) { return n.store.Bucket() }, Log: n.log,
+func (n *Node) newStamps() *storage.Stamper {
+	return storage.NewStamper(storage.StamperSettings{
+		Self: n.Name(), Open: func() (storage.Store, error) { return n.store.Bucket() }, Log: n.log,
 		HasLease: func() bool { return n.agent.Fence() > clock{}.Now() },
 		Highest: func(app policy.App) policy.Epoch {
 			return cmp.Or((&status.Document{Apps: n.agent.Status().Apps}).FindApp(app), &status.App{}).LastStamped
 		},
 		GivenUp: func(app policy.App) node.Name { return n.agent.GivenUp(app) },
-		Lost: func(app policy.App, epoch policy.Epoch, loss stamp.Loss) {
+		Lost: func(app policy.App, epoch policy.Epoch, loss appdata.Loss) {
 			n.agent.Note(audit.Event{Type: audit.DataLost, App: app, Node: n.Name(), From: loss.Holder, Epoch: epoch, Detail: loss.String(), Warning: true})
 		},
 		Remark: func(app policy.App, trouble string) {
@@ -39,11 +37,11 @@ func (n *Node) newStamps() *stamps.Stamper {
 }
 
 // newCopies connects the copies of the apps' data to the node's other parts.
-func (n *Node) newCopies(stamper *stamps.Stamper) *copies.Copies {
-	c := copies.New(copies.Settings{
+func (n *Node) newCopies(stamper *storage.Stamper) *storage.Copies {
+	c := storage.NewCopies(storage.CopiesSettings{
 		Self: n.Name(), Dir: filepath.Join(n.dir.Path, "copies"), Stamps: stamper, Status: n.agent.Status, Log: n.log,
-		Stream: func() stream.Settings {
-			return stream.Settings{Conn: n.client.Conn, Cluster: n.client.Cluster, Self: n.Name(), Keys: n.cookies.Authority, Log: n.log}
+		Stream: func() storage.StreamSettings {
+			return storage.StreamSettings{Conn: n.client.Conn, Cluster: n.client.Cluster, Self: n.Name(), Keys: n.cookies.Authority, Log: n.log}
 		},
 	})
 	n.onClose(c.Close)

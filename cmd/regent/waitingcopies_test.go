@@ -3,14 +3,14 @@ package main
 import (
 	"testing"
 
-	"github.com/regent/regent/internal/policy/copying"
+	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/internal/testkit/troubled"
 	"github.com/regent/regent/policy"
 )
 
 func TestACommandSaysThatItWaitsForACopy(t *testing.T) {
 	d := troubled.Well()
-	d.Apps[0].Candidates[1].Copy = copying.Report{Running: true, Percent: 47}
+	d.Apps[0].Candidates[1].Copy = appdata.CopyReport{Running: true, Percent: 47}
 	if got := waitReason(d, "n1@h", ""); got != "n1@h" {
 		t.Errorf("without a move: %s", got)
 	}

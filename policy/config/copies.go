@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/regent/regent/internal/policy/copydir"
+	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/policy/config/tree"
 )
 
@@ -64,7 +64,7 @@ func (d *decoder) checkCopiedData(a App) {
 			}
 			continue
 		}
-		why := copydir.Check(string(s))
+		why := appdata.CheckDir(string(s))
 		if why != "" && !systemPath.MatchString(string(s)) { // checkData has refused those
 			e := d.errorf(at, "%s has copy_every, but its data %q %s", a.Name, s, why)
 			e.Hint = "name a directory of the app alone, such as /srv/wiki. A copy replaces the whole directory on each standby"
@@ -105,7 +105,7 @@ func (d *decoder) checkCopiesApart(c *Config) {
 	var outer usedDir
 	for i, dir := range c.usedDirs() {
 		switch {
-		case i == 0 || !copydir.Contains(outer.path, dir.path):
+		case i == 0 || !appdata.Contains(outer.path, dir.path):
 			outer = dir
 		case outer.isCopied():
 			d.refuseOverlap(outer, dir)

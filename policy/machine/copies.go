@@ -5,16 +5,15 @@ import (
 	"slices"
 	"time"
 
-	"github.com/regent/regent/internal/policy/copying"
+	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/internal/policy/phrase"
-	"github.com/regent/regent/internal/policy/stamp"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
 
 // How does an app move if regent keeps its copies? While the holder owns the app, a standby whose copies work counts as able,
 // although its copy is incomplete. So drains, takeovers and failbacks begin as for any app. The owner then delays its stop and
-// its release for the rounds of a copying.Move. After the release only holder.go counts, so a failed copy leaves the app with its data.
+// its release for the rounds of a appdata.Move. After the release only holder.go counts, so a failed copy leaves the app with its data.
 
 // keeping is a group with its jobs, seen from this node.
 type keeping struct {
@@ -50,7 +49,7 @@ func (k keeping) copier() phrase.Copier {
 func (k keeping) catchesUp(h holding, n node.Name) bool {
 	m, owner := k.m, k.m.liveOwner(k.head)
 	theirs := m.dataOn(h.app, n).Copy
-	if owner == n || !copying.Works(theirs) || !copying.Works(m.dataOn(h.app, owner).Copy) {
+	if owner == n || !appdata.Works(theirs) || !appdata.Works(m.dataOn(h.app, owner).Copy) {
 		return false
 	}
 	return k.leavesFinalStamp(h, owner) && (!theirs.Rests || k.isCommandedTo(n))
@@ -67,7 +66,7 @@ func (k keeping) leavesFinalStamp(h holding, owner node.Name) bool {
 	if slices.ContainsFunc(m.groupOrSelf(h.app), isDown) {
 		return owner == h.holder && k.roundOf(owner).ID != 0
 	}
-	return copying.Works(m.dataOn(h.app, h.holder).Copy) // a job leaves its holder only with its next run
+	return appdata.Works(m.dataOn(h.app, h.holder).Copy) // a job leaves its holder only with its next run
 }
 
 // whyBehind returns a sentence about the copy on node n, or "" if regent does not keep what that node lacks.
@@ -96,7 +95,7 @@ func (k keeping) isCommandedTo(n node.Name) bool {
 	return next.Command && next.Node == n || n == k.m.cfg.Self && k.head.take == takeCommand
 }
 
-func (k keeping) roundOf(n node.Name) copying.Round {
+func (k keeping) roundOf(n node.Name) appdata.Round {
 	if n == k.m.cfg.Self {
 		return k.head.move.Round()
 	}
@@ -110,11 +109,11 @@ func (k keeping) decide() {
 	if len(k.kept) > 0 && k.leaves() {
 		now := time.Duration(m.now)
 		move.Ask(now, k.hasEnded())
-		if at := move.Note(now, k.progress()); at != copying.Never {
+		if at := move.Note(now, k.progress()); at != appdata.Never {
 			m.passed(Instant(at))
 		}
 	} else {
-		*move = copying.Move{}
+		*move = appdata.Move{}
 	}
 	if move.Round() != before.Round() {
 		m.heartbeat.changed = true
@@ -168,21 +167,21 @@ func (k keeping) successor() node.Name {
 	return k.m.trialHere(k.head).home.Node
 }
 
-func (k keeping) pace() copying.Pace {
+func (k keeping) pace() appdata.Pace {
 	switch m := k.m; {
 	case m.phase == PhaseClosing:
-		return copying.Closing
+		return appdata.Closing
 	case k.head.isStopped(), m.isOrderedToStop(k.head), m.heldOn(k.head) == m.cfg.Self && k.successor() == "":
-		return copying.Hasty
+		return appdata.Hasty
 	case m.isDrainedWithLoss(m.cfg.Self), m.reportOf(k.head, k.successor()).LosesData:
-		return copying.Hasty
+		return appdata.Hasty
 	}
-	return copying.Patient
+	return appdata.Patient
 }
 
-func (k keeping) progress() copying.Progress {
+func (k keeping) progress() appdata.Progress {
 	m, round := k.m, k.head.move.Round()
-	p := copying.Progress{Pace: k.pace()}
+	p := appdata.Progress{Pace: k.pace()}
 	standbys := k.head.Spec.Nodes()
 	if n := k.successor(); k.takesPart(n) {
 		standbys = []node.Name{n}
@@ -204,7 +203,7 @@ func (k keeping) progress() copying.Progress {
 				continue
 			}
 			theirs := m.dataOn(b, n).Copy
-			isDone = isDone && (theirs.Round == round.ID || !copying.Works(theirs))
+			isDone = isDone && (theirs.Round == round.ID || !appdata.Works(theirs))
 			p.Bytes += theirs.Bytes
 		}
 		if isDone {
@@ -221,7 +220,7 @@ func (k keeping) getsLastChance(n node.Name) bool {
 	m, round := k.m, k.head.move.Round()
 	mustTry := func(b *app) bool {
 		theirs := m.dataOn(b, n).Copy
-		return k.asksFor(b) && theirs.Failure == copying.Failed && theirs.Round != round.ID
+		return k.asksFor(b) && theirs.Failure == appdata.Failed && theirs.Round != round.ID
 	}
 	return m.phase == PhaseClosing && round.Last && m.reportOf(k.head, n).phase == PhaseUp && slices.ContainsFunc(k.kept, mustTry)
 }
@@ -236,7 +235,7 @@ func (k keeping) takesPart(n node.Name) bool {
 		return false
 	}
 	for _, b := range k.kept {
-		if r := m.dataOn(b, n); r.State != stamp.Fit || !copying.Works(r.Copy) && r.Copy.Failure != copying.Shared {
+		if r := m.dataOn(b, n); r.State != appdata.Fit || !appdata.Works(r.Copy) && r.Copy.Failure != appdata.Shared {
 			return false
 		}
 	}
@@ -268,12 +267,12 @@ func (k keeping) firstChoice() node.Name {
 
 // isNewerOn reports whether the copies of the group on one node are newer than on another.
 func (k keeping) isNewerOn(n, other node.Name) bool {
-	var theirs, others stamp.Version
+	var theirs, others appdata.Version
 	for _, b := range k.m.groupOrSelf(k.head) {
-		theirs = stamp.Sum(theirs, k.m.dataOn(b, n).Version)
-		others = stamp.Sum(others, k.m.dataOn(b, other).Version)
+		theirs = appdata.Sum(theirs, k.m.dataOn(b, n).Version)
+		others = appdata.Sum(others, k.m.dataOn(b, other).Version)
 	}
-	return stamp.IsNewer(theirs, others)
+	return appdata.IsNewer(theirs, others)
 }
 
 func (a *app) awaitsLastCopy() bool { return a.move.HoldsRelease() }

@@ -3,20 +3,20 @@ package machine
 import (
 	"slices"
 
+	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/internal/policy/phrase"
-	"github.com/regent/regent/internal/policy/stamp"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
 
-// Does this node have the app's data? Package stamp decides, and the start itself has the last word: see runEnd.wrongData.
+// Does this node have the app's data? Package appdata decides, and the start itself has the last word: see runEnd.wrongData.
 // What a node knows beforehand only keeps it from claiming the app. It never ends an app that runs.
 
 // DataChecked says what this node finds in the directories of an app that it can see without a start.
 type DataChecked struct {
 	App policy.App
-	stamp.Report
+	appdata.Report
 }
 
 func (in DataChecked) apply(m *Machine) {
@@ -24,7 +24,7 @@ func (in DataChecked) apply(m *Machine) {
 	if a == nil || !a.HasData || a.data == in.Report {
 		return
 	}
-	if in.State == stamp.Fit && (a.data.State == stamp.Unfit || a.data.Incomplete || in.Incomplete) {
+	if in.State == appdata.Fit && (a.data.State == appdata.Unfit || a.data.Incomplete || in.Incomplete) {
 		m.head(a).fitness.DataArrived(a.App)
 	}
 	a.data = in.Report
@@ -33,22 +33,22 @@ func (in DataChecked) apply(m *Machine) {
 }
 
 // dataReport returns what this node's heartbeats say.
-func (a *app) dataReport() stamp.Report {
+func (a *app) dataReport() appdata.Report {
 	switch {
 	case !a.HasData || a.Spec == nil:
-		return stamp.Report{}
+		return appdata.Report{}
 	case a.data.State == "":
-		return stamp.Report{State: stamp.Pending}
+		return appdata.Report{State: appdata.Pending}
 	}
 	r := a.data
-	r.Vanished = r.State == stamp.Unfit && a.hasClaimed
+	r.Vanished = r.State == appdata.Unfit && a.hasClaimed
 	r.Incomplete = r.Incomplete && !a.wasCopiedAtRest()
 	r.Copied = 0 // no heartbeat has it
 	return r
 }
 
 // dataOn returns an empty report for a node that is down.
-func (m *Machine) dataOn(a *app, n node.Name) stamp.Report {
+func (m *Machine) dataOn(a *app, n node.Name) appdata.Report {
 	if n == m.cfg.Self {
 		return a.dataReport()
 	}
@@ -63,16 +63,16 @@ func (m *Machine) lacksData(a *app) (status.Standing, string) {
 	case !a.HasData:
 		return status.StandingNoData, phrase.DataNotNamed
 	}
-	var peers []stamp.Peer
+	var peers []appdata.Peer
 	for _, n := range a.Spec.Nodes() {
 		if n != m.cfg.Self {
-			peers = append(peers, stamp.Peer{Node: n, Report: m.dataOn(a, n)})
+			peers = append(peers, appdata.Peer{Node: n, Report: m.dataOn(a, n)})
 		}
 	}
 	switch state, why := a.dataReport().Among(peers); state {
-	case stamp.Pending:
+	case appdata.Pending:
 		return status.StandingUnchecked, phrase.DataNotChecked
-	case stamp.Unfit:
+	case appdata.Unfit:
 		return status.StandingNoData, why
 	}
 	return "", ""
@@ -104,5 +104,5 @@ func (m *Machine) dataDependsOnPeers(a *app) bool {
 		return true
 	}
 	outdates := func(_ *member, ab *AppHeartbeat) bool { return ab.Data.Outdates(a.data) }
-	return !a.HasData && m.othersNameData(a) || a.data.State == stamp.Fit && (a.data.Blank > 0 || m.anyReport(a, outdates))
+	return !a.HasData && m.othersNameData(a) || a.data.State == appdata.Fit && (a.data.Blank > 0 || m.anyReport(a, outdates))
 }

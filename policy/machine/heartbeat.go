@@ -6,9 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/regent/regent/internal/policy/copying"
+	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/internal/policy/fault"
-	"github.com/regent/regent/internal/policy/stamp"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/internal/lease"
 	"github.com/regent/regent/policy/node"
@@ -108,10 +107,10 @@ type AppHeartbeat struct {
 	Stalled  bool            `json:"stalled,omitempty"`  // see takeover.stalled
 	Unready  bool            `json:"unready,omitempty"`  // an instance is alive, but its start is not complete
 	Reach    policy.Reach    `json:"reach,omitzero"`
-	Data     stamp.Report    `json:"data,omitzero"`
+	Data     appdata.Report  `json:"data,omitzero"`
 	Survival status.Survival `json:"survives,omitzero"`
 
-	Round     copying.Round `json:"round,omitzero"`       // the node is about to give the group away
+	Round     appdata.Round `json:"round,omitzero"`       // the node is about to give the group away
 	LosesData bool          `json:"loses_data,omitempty"` // the node asks for the group, and need not wait for a copy
 
 	policy.Condition

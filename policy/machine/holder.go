@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/internal/policy/phrase"
-	"github.com/regent/regent/internal/policy/stamp"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -14,7 +14,7 @@ import (
 
 // Only a lost machine may cost data. The holder of an app's data is the node on which the app has last started. A node with an
 // incomplete copy is unable to run the app until it has given up that holder (whyUnable). So it neither claims the app nor
-// asks for it, and no owner leaves the app to it. Package stamp has the rule, and this file collects the facts.
+// asks for it, and no owner leaves the app to it. Package appdata has the rule, and this file collects the facts.
 //
 // A node's report may be old, so the start looks again. It takes an incomplete copy only from the holder that StartApp names.
 
@@ -66,7 +66,7 @@ func (m *Machine) lackedOn(a *app, n node.Name) (lacked []holding) {
 	}
 	for _, b := range all {
 		own := m.dataOn(b, n)
-		if own.Holder == "" || own.Holder == n || !stamp.Lacks(own, m.lastDataOn(b, own.Holder)) {
+		if own.Holder == "" || own.Holder == n || !appdata.Lacks(own, m.lastDataOn(b, own.Holder)) {
 			continue
 		}
 		if h := (holding{b, own.Holder}); b == a || m.serviceOf(b) == nil || m.holdsService(h, n) {
@@ -92,7 +92,7 @@ func (m *Machine) isDrainedWithLoss(n node.Name) bool {
 }
 
 // lastDataOn is like dataOn, but remembers a holder that is down or has not looked yet. The record may lack its last start.
-func (m *Machine) lastDataOn(a *app, holder node.Name) stamp.Report {
+func (m *Machine) lastDataOn(a *app, holder node.Name) appdata.Report {
 	if a.holderData.Holder == holder && holder != m.cfg.Self {
 		return a.holderData
 	}
@@ -151,7 +151,7 @@ func (m *Machine) hasBetterStandby(h holding, n node.Name) bool {
 			return false
 		}
 		if other == m.cfg.Self { // its other obstacles ask whether node n is able
-			return head.started && head.permitted && !head.lacksPass() && h.app.data.State == stamp.Fit
+			return head.started && head.permitted && !head.lacksPass() && h.app.data.State == appdata.Fit
 		}
 		return m.isAble(head, other, status.StandingIncomplete)
 	})
@@ -170,12 +170,12 @@ func (a *app) wasCopiedAtRest() bool {
 // leavesNoFinalStamp reports whether the holder runs version 0.4.0.
 func (m *Machine) leavesNoFinalStamp(h holding) bool {
 	r := m.dataOn(h.app, h.holder)
-	return r.State == stamp.Fit && r.Holder == ""
+	return r.State == appdata.Fit && r.Holder == ""
 }
 
 func (m *Machine) waitEnds(h holding, n node.Name) Instant {
 	head := m.placer(h.app)
-	p := stamp.Patience{Timeout: stamp.Forever, Commanded: head.isStopped() || head.startedAgain()}
+	p := appdata.Patience{Timeout: appdata.Forever, Commanded: head.isStopped() || head.startedAgain()}
 	if m.pauseOf(head) != nil && m.isDrained(h.holder) { // only the drain lets the app leave
 		p.Commanded = true
 	}
@@ -184,7 +184,7 @@ func (m *Machine) waitEnds(h holding, n node.Name) Instant {
 		p.Timeout = head.timeout()
 	}
 	wait := p.Wait(m.fateOf(h))
-	if wait == stamp.Forever {
+	if wait == appdata.Forever {
 		return never
 	}
 	since := m.outage.until
@@ -196,34 +196,34 @@ func (m *Machine) waitEnds(h holding, n node.Name) Instant {
 	return since.Add(wait)
 }
 
-func (m *Machine) fateOf(h holding) stamp.Fate {
+func (m *Machine) fateOf(h holding) appdata.Fate {
 	mb, phase := m.memberOf[h.holder], m.reportOf(h.app, h.holder).phase
 	switch {
 	case m.isDrainedWithLoss(h.holder):
-		return stamp.Needless
-	case phase == PhaseUp && !stamp.MayHold(h.holder, m.dataOn(h.app, h.holder)):
+		return appdata.Needless
+	case phase == PhaseUp && !appdata.MayHold(h.holder, m.dataOn(h.app, h.holder)):
 		return m.fateWithoutData(h)
 	case phase != "", mb != nil && mb.liveSession() != nil, m.hearsSuccessor(mb):
-		return stamp.Present
+		return appdata.Present
 	case mb == nil && !h.app.listed(h.holder): // the data comes from another cluster
-		return stamp.Needless
+		return appdata.Needless
 	case mb == nil || mb.lastHeardAt <= m.outage.until || mb.hasShutDown():
-		return stamp.Left
+		return appdata.Left
 	case mb.value.Node != nil && mb.value.Node.State == policy.SessionDead:
-		return stamp.Crashed
+		return appdata.Crashed
 	}
-	return stamp.Lost
+	return appdata.Lost
 }
 
 // fateWithoutData is for a holder that is up, and does not find its data.
-func (m *Machine) fateWithoutData(h holding) stamp.Fate {
+func (m *Machine) fateWithoutData(h holding) appdata.Fate {
 	switch rec := m.placer(h.app).rec; {
 	case rec != nil && rec.Owner.Node == h.holder && m.live(rec.Owner): // it repairs its stamp, or its next start is refused
-		return stamp.Present
+		return appdata.Present
 	case m.dataOn(h.app, h.holder).Vanished:
-		return stamp.Emptied
+		return appdata.Emptied
 	}
-	return stamp.Left // after a boot, its disk may come later than regent
+	return appdata.Left // after a boot, its disk may come later than regent
 }
 
 // hearsSuccessor reports whether the node has restarted. It counts as down until the next heartbeat of its new process.
@@ -269,13 +269,13 @@ func (m *Machine) tellsIncomplete(a *app) bool {
 
 // anyHolder asks about the holder of each incomplete copy.
 func (m *Machine) anyHolder(a *app, is func(*member) bool) bool {
-	fits := func(r stamp.Report) bool {
+	fits := func(r appdata.Report) bool {
 		return dependsOnHolder(r) && r.Holder != m.cfg.Self && is(m.memberOf[r.Holder])
 	}
 	return fits(a.data) || a.sawCopy && m.anyReport(a, func(_ *member, ab *AppHeartbeat) bool { return fits(ab.Data) })
 }
 
-func dependsOnHolder(r stamp.Report) bool { return r.Incomplete || r.Final }
+func dependsOnHolder(r appdata.Report) bool { return r.Incomplete || r.Final }
 
 // staysWithData reports whether only incomplete copies keep the app on node n.
 func (m *Machine) staysWithData(a *app, n node.Name) bool {

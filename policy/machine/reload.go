@@ -3,7 +3,7 @@ package machine
 import (
 	"slices"
 
-	"github.com/regent/regent/internal/policy/stamp"
+	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/policy"
 )
 
@@ -64,7 +64,7 @@ func (m *Machine) redefine(ac AppConfig) {
 		a.fitness.DropReach()
 	}
 	if !a.HasData {
-		a.data = stamp.Report{}
+		a.data = appdata.Report{}
 	}
 	if isNew {
 		a.fitness.InheritCleanup(ac.CleanupError, ac.CleanupFault)

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/regent/regent/internal/policy/stamp"
+	"github.com/regent/regent/internal/policy/appdata"
 )
 
 func TestAdviceOffersAcceptanceOnlyWhereItHelps(t *testing.T) {
@@ -13,9 +13,9 @@ func TestAdviceOffersAcceptanceOnlyWhereItHelps(t *testing.T) {
 		err      string
 		want     bool
 	}{
-		{StandingNoData, "/a is empty or missing. " + stamp.WrongDataWords + " a@h", true},
-		{StandingFailed, "/a is empty or missing. " + stamp.WrongDataWords + " a@h", true},
-		{StandingNoData, stamp.UnwritableWords + " /a: permission denied", false},
+		{StandingNoData, "/a is empty or missing. " + appdata.WrongDataWords + " a@h", true},
+		{StandingFailed, "/a is empty or missing. " + appdata.WrongDataWords + " a@h", true},
+		{StandingNoData, appdata.UnwritableWords + " /a: permission denied", false},
 		{StandingFailed, "exit status 1", false},
 	} {
 		if got := (Candidate{Standing: c.standing, Error: c.err}).advice(); got == "" || strings.Contains(got, "regent accept") != c.want {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/regent/regent/internal/policy/copying"
+	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/internal/policy/phrase"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
@@ -22,7 +22,7 @@ func (d *Document) AddCopyAges(now policy.Time) {
 		}
 		a.Candidates = slices.Clone(a.Candidates)
 		for j, c := range a.Candidates {
-			if c.Copy.Made != 0 && c.Node != a.Node && c.Copy.Failure != copying.Shared {
+			if c.Copy.Made != 0 && c.Node != a.Node && c.Copy.Failure != appdata.Shared {
 				age := max(now.Sub(c.Copy.Made), time.Millisecond) // the clocks may differ
 				a.Candidates[j].CopyAgeMS = age.Milliseconds()
 			}
@@ -59,7 +59,7 @@ func (d *Document) Copier(a *App) phrase.Copier {
 	return phrase.ByUser
 }
 
-func progressWords(r copying.Report) string {
+func progressWords(r appdata.CopyReport) string {
 	return fmt.Sprintf("%d %%, %.1f MB so far", r.Percent, float64(r.Bytes)/1e6)
 }
 
@@ -100,7 +100,7 @@ func (a *App) copyLines() (lines []string) {
 
 // awaitsFirstCopy reports whether a standby has no usable data, but is about to get it.
 func (a *App) awaitsFirstCopy(c Candidate) bool {
-	bothWork := copying.Works(c.Copy) && copying.Works(a.Candidate(a.Node).Copy)
+	bothWork := appdata.Works(c.Copy) && appdata.Works(a.Candidate(a.Node).Copy)
 	return bothWork && c.Standing == StandingNoData && (c.Copy.Made == 0 || c.Copy.Running)
 }
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/policy/copying"
+	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
@@ -21,11 +21,11 @@ func copiedCluster() (_ *Document, web *App, b *Candidate) {
 		d.Nodes = append(d.Nodes, Node{Name: n, State: NodeUp})
 	}
 	standby := func(n node.Name, age time.Duration) Candidate {
-		return Candidate{Node: n, Standing: StandingPriority, LagMS: new(int64), Copy: copying.Report{Every: every, Made: now.Add(-age)}}
+		return Candidate{Node: n, Standing: StandingPriority, LagMS: new(int64), Copy: appdata.CopyReport{Every: every, Made: now.Add(-age)}}
 	}
 	d.Apps = []App{{
 		Name: "web", State: AppRunning, Node: "a@h", DataOn: "a@h", Cause: CauseBest, TimeoutMS: new(int64), Nodes: [][]node.Name{all[:1], all[1:2], all[2:]},
-		Candidates: []Candidate{{Node: "a@h", Standing: StandingRuns, Copy: copying.Report{Every: every}}, standby("b@h", 40*time.Second), standby("c@h", 10*time.Second)},
+		Candidates: []Candidate{{Node: "a@h", Standing: StandingRuns, Copy: appdata.CopyReport{Every: every}}, standby("b@h", 40*time.Second), standby("c@h", 10*time.Second)},
 	}}
 	d.AddCopyAges(now)
 	return d, &d.Apps[0], &d.Apps[0].Candidates[1]
@@ -44,13 +44,13 @@ func TestWhatTheStatusSaysAboutCopies(t *testing.T) {
 		{"an overdue copy", func(_ *App, b *Candidate) { *b.LagMS = 181e3 }, trouble.CopyOverdue, "3m1s behind"},
 		{"a slow move", func(web *App, b *Candidate) { web.CopyRound.ID, *b.LagMS = 1, 600e3 }, "", "a move waits for a copy"},
 		{"a new standby", func(_ *App, b *Candidate) { b.Standing, b.Copy.Made = StandingNoData, 0 }, trouble.FirstCopy, "next whole copy"},
-		{"a full new standby", func(_ *App, b *Candidate) { b.Standing, b.Copy.Failure = StandingNoData, copying.Full }, trouble.StandbyFull, "Free some space"},
+		{"a full new standby", func(_ *App, b *Candidate) { b.Standing, b.Copy.Failure = StandingNoData, appdata.Full }, trouble.StandbyFull, "Free some space"},
 		{"a newer node's failure", func(_ *App, b *Candidate) { b.Copy.Failure = "other" }, trouble.CopyFails, "the copies to b@h fail"},
-		{"another file", func(_ *App, b *Candidate) { b.Copy = copying.Report{} }, trouble.CopyKeyMissing, "b@h lacks the key"},
+		{"another file", func(_ *App, b *Candidate) { b.Copy = appdata.CopyReport{} }, trouble.CopyKeyMissing, "b@h lacks the key"},
 		{"a boot", func(_ *App, b *Candidate) { *b = Candidate{Node: b.Node, Standing: StandingSyncing} }, "", "c@h is 10s old"},
 		{"files aside, and no key", func(web *App, b *Candidate) {
 			web.Candidates[0].Copy.Every, web.Candidates[2].Copy.Every = 0, 0
-			b.Copy = copying.Report{Aside: "/srv/aside", AsideCount: 2}
+			b.Copy = appdata.CopyReport{Aside: "/srv/aside", AsideCount: 2}
 		}, trouble.SetAside, "/srv/aside (the first of 2"},
 	} {
 		d, web, b := copiedCluster()
@@ -85,7 +85,7 @@ func TestADatabaseHoldsTheFailoverOfItsGroupButNoMove(t *testing.T) {
 	front := *web
 	front.Name, front.Candidates = "front", slices.Clone(web.Candidates)
 	for i := range web.Candidates {
-		front.Candidates[i].Copy = copying.Report{}
+		front.Candidates[i].Copy = appdata.CopyReport{}
 		web.Candidates[i].Copy.Waits, web.Candidates[i].Copy.Database.Kind = true, "SQLite"
 	}
 	d.Apps = []App{front, *web}

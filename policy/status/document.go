@@ -12,7 +12,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/regent/regent/internal/policy/copying"
+	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/internal/policy/fault"
 	"github.com/regent/regent/internal/policy/replica"
 	"github.com/regent/regent/internal/policy/standby"
@@ -354,7 +354,7 @@ type App struct {
 	FailedHere  bool         `json:"-"`                 // the app has data, and this node has given it up after a failure
 	DataOn      node.Name    `json:"data_on,omitempty"` // the node with the latest data, if another one has an incomplete copy
 
-	CopyRound copying.Round `json:"copy_round,omitzero"` // set while a move waits for a copy
+	CopyRound appdata.Round `json:"copy_round,omitzero"` // set while a move waits for a copy
 
 	Singleton bool `json:"singleton,omitempty"` // "regent run" runs the app; its nodes are the candidates
 

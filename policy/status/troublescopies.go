@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/regent/regent/internal/policy/copying"
+	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/internal/policy/phrase"
 	"github.com/regent/regent/internal/policy/trouble"
 )
@@ -32,19 +32,19 @@ func (d *Document) copyTrouble(a *App, c Candidate) (t trouble.Trouble) {
 	r, every := c.Copy, time.Duration(c.Copy.Every)
 	switch {
 	case !a.isCopied(), d.FindNode(c.Node).State != NodeUp:
-	case r.Failure == copying.NoRsync:
+	case r.Failure == appdata.NoRsync:
 		t.Kind = trouble.NoRsync
 		t.Text, t.Advice, _ = strings.Cut(fmt.Sprintf("%s can't copy the data: %s", c.Node, r.Error), ". ")
-	case r.Failure == copying.Full:
+	case r.Failure == appdata.Full:
 		t.Kind, t.Text = trouble.StandbyFull, fmt.Sprintf("%s is full: %s", c.Node, r.Error)
 		t.Advice = "Free some space there. The node tries again by itself"
-	case r.Failure == copying.Shared:
+	case r.Failure == appdata.Shared:
 		t.Kind, t.Text = trouble.CopyShared, fmt.Sprintf("%s gets no copies: %s", c.Node, r.Error)
 		t.Advice = "Remove copy_every, or put all the data on each machine's own disk"
 	case r.Failure != "":
 		t.Kind, t.Text = trouble.CopyFails, fmt.Sprintf("the copies to %s fail: %s", c.Node, r.Error)
 		t.Advice = "Fix the cause. The node tries again by itself"
-		t.Implied = a.Candidate(a.Node).Copy.Failure == copying.NoRsync
+		t.Implied = a.Candidate(a.Node).Copy.Failure == appdata.NoRsync
 	case !c.hasCopyKey() && c.hasLookedAtData():
 		t.Kind, t.Text = trouble.CopyKeyMissing, fmt.Sprintf("%s lacks the key copy_every, which other nodes have", c.Node)
 		t.Advice = "Give all nodes the same file and version, and run: regent apply"
@@ -101,7 +101,7 @@ func (f *finder) setAside(a *App, c Candidate) {
 
 // undecidedDatabase names no node, because only the standbys report the database, and they change with each move.
 func (f *finder) undecidedDatabase(a *App) {
-	i := slices.IndexFunc(a.Candidates, func(c Candidate) bool { return c.Copy.Undecided && c.Copy.Failure != copying.Shared })
+	i := slices.IndexFunc(a.Candidates, func(c Candidate) bool { return c.Copy.Undecided && c.Copy.Failure != appdata.Shared })
 	if i < 0 {
 		return
 	}

@@ -7,7 +7,7 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/regent/regent/internal/policy/copying"
+	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/internal/policy/fault"
 	"github.com/regent/regent/internal/policy/missed"
 	"github.com/regent/regent/internal/policy/phrase"
@@ -487,8 +487,8 @@ type Candidate struct {
 	LagMS      *int64 `json:"lag_ms,omitempty"`     // how far a standby's copy of the data is behind the owner's last stamp; nil: unknown
 	Incomplete bool   `json:"incomplete,omitempty"` // a move to that node would lose the latest writes on App.DataOn
 
-	Copy      copying.Report `json:"copy,omitzero"`         // only with the key copy_every
-	CopyAgeMS int64          `json:"copy_age_ms,omitempty"` // since the last whole copy began
+	Copy      appdata.CopyReport `json:"copy,omitzero"`         // only with the key copy_every
+	CopyAgeMS int64              `json:"copy_age_ms,omitempty"` // since the last whole copy began
 
 	LastRan   policy.Time     `json:"last_ran,omitempty"` // these two are unset for the owner, and if nothing is known
 	NeverRan  bool            `json:"never_ran,omitempty"`

@@ -17,7 +17,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 
 	"github.com/regent/regent/internal/async"
-	"github.com/regent/regent/internal/policy/copying"
+	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/internal/testkit/natstest"
 	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager"
@@ -132,7 +132,7 @@ func TestASharedDirectoryIsNeverReplacedByACopy(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "files")
 	c := bootCopiedCounter(t, func(string) string { return dir })
-	isShared := func(c status.Candidate) bool { return c.Copy.Failure == copying.Shared }
+	isShared := func(c status.Candidate) bool { return c.Copy.Failure == appdata.Shared }
 	c.awaitOwner("node1", isShared)
 	rig.Check(t, c.Nodes["node3"].Takeover(t.Context(), "counter", ""))
 	c.awaitOwner("node3", isShared)

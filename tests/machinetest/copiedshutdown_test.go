@@ -4,8 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/policy/copying"
-	"github.com/regent/regent/internal/policy/stamp"
+	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
@@ -22,8 +21,8 @@ func TestAShutdownWaitsOnlyForTheDataThatItsNodeHolds(t *testing.T) {
 	holders := map[policy.App]node.Name{"db": "n1@h", "myapp": "n3@h"}
 	doRounds := func(n *testNode) {
 		for _, a := range n.m.Status().Apps {
-			r := stamp.Report{State: stamp.Fit, IsCopy: true, Since: 1, Start: 1, Holder: holders[a.Name], Holds: holders[a.Name] == n.name}
-			r.Copy = copying.Report{Every: policy.Duration(time.Minute), Round: a.CopyRound.ID}
+			r := appdata.Report{State: appdata.Fit, IsCopy: true, Since: 1, Start: 1, Holder: holders[a.Name], Holds: holders[a.Name] == n.name}
+			r.Copy = appdata.CopyReport{Every: policy.Duration(time.Minute), Round: a.CopyRound.ID}
 			n.step(machine.DataChecked{App: a.Name, Report: r})
 		}
 	}
@@ -52,8 +51,8 @@ func TestAShutdownAsksForNoCopyOfAnAppThatHasMoved(t *testing.T) {
 	}
 	finds := func(n *testNode, app int, holder node.Name) {
 		a := n.m.Status().Apps[app]
-		r := stamp.Report{State: stamp.Fit, IsCopy: true, Since: 1, Start: 1, Holder: holder, Holds: holder == n.name}
-		r.Copy = copying.Report{Every: policy.Duration(time.Minute), Round: a.CopyRound.ID}
+		r := appdata.Report{State: appdata.Fit, IsCopy: true, Since: 1, Start: 1, Holder: holder, Holds: holder == n.name}
+		r.Copy = appdata.CopyReport{Every: policy.Duration(time.Minute), Round: a.CopyRound.ID}
 		n.step(machine.DataChecked{App: a.Name, Report: r})
 	}
 	for _, n := range c.nodes {

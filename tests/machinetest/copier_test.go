@@ -6,8 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/policy/copying"
-	"github.com/regent/regent/internal/policy/stamp"
+	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
@@ -17,7 +16,7 @@ import (
 // keptCluster gives myapp the key "copy_every". It stamps and copies with the real rules.
 type keptCluster struct {
 	*cluster
-	record   stamp.Record
+	record   appdata.Record
 	copiers  map[node.Name]*copier
 	database bool
 	starts   int
@@ -28,9 +27,9 @@ type keptCluster struct {
 type copier struct {
 	*testNode
 	kept     *keptCluster
-	stamp    stamp.Stamp
-	schedule copying.Schedule
-	told     stamp.Report
+	stamp    appdata.Stamp
+	schedule appdata.Schedule
+	told     appdata.Report
 
 	early, last transfer
 	attempt     *attempt // nil: none is under way
@@ -47,7 +46,7 @@ type attempt struct {
 	transfer
 	from    *copier
 	began   machine.Instant
-	offered []stamp.Entry
+	offered []appdata.Entry
 }
 
 const lookEvery = 200 * time.Millisecond
@@ -94,28 +93,28 @@ func (k *keptCluster) stampAt(s Seen) {
 	default:
 		return
 	}
-	k.record.Dirs = map[string]stamp.Entry{"/data": {Stamp: c.stamp}}
+	k.record.Dirs = map[string]appdata.Entry{"/data": {Stamp: c.stamp}}
 }
 
 func (c *copier) stampStart() {
 	k, order := c.kept, c.runs[c.runOf("myapp")].start
-	start := stamp.Start{Node: c.name, Epoch: order.Epoch, Now: k.date(), NewID: k.newID, GivenUp: order.GivenUp}
-	entries, err := stamp.Begin(k.record, start, c.found())
+	start := appdata.Start{Node: c.name, Epoch: order.Epoch, Now: k.date(), NewID: k.newID, GivenUp: order.GivenUp}
+	entries, err := appdata.Begin(k.record, start, c.found())
 	if err != nil {
 		k.t.Fatalf("%s: %v\n%s", c.name, err, &k.trace)
 	}
 	k.starts++
-	k.losses += len(stamp.Losses(k.record, start, c.found()))
-	k.record.Bases = stamp.BasesAfter(k.record, c.found(), entries)
+	k.losses += len(appdata.Losses(k.record, start, c.found()))
+	k.record.Bases = appdata.BasesAfter(k.record, c.found(), entries)
 	c.stamp, c.attempt = entries[0].Stamp, nil
 }
 
-func (c *copier) found() []stamp.Found {
-	return []stamp.Found{{Name: "/data", MaxLag: time.Hour, Kept: true, Stamp: c.stamp}}
+func (c *copier) found() []appdata.Found {
+	return []appdata.Found{{Name: "/data", MaxLag: time.Hour, Kept: true, Stamp: c.stamp}}
 }
 
 func (c *copier) bootAndLook() {
-	c.schedule, c.attempt, c.told = copying.Schedule{}, nil, stamp.Report{}
+	c.schedule, c.attempt, c.told = appdata.Schedule{}, nil, appdata.Report{}
 	c.boot()
 	c.look()
 }
@@ -131,8 +130,8 @@ func (c *copier) look() {
 	} else if a := c.attempt; a != nil && k.now.Sub(a.began) >= a.takes {
 		c.end(c.commit(a))
 	}
-	r := stamp.Judge(k.record, c.name, c.found())
-	r.Copy = c.schedule.Fill(now, copying.Report{Every: policy.Duration(source.Every), Waits: k.database})
+	r := appdata.Judge(k.record, c.name, c.found())
+	r.Copy = c.schedule.Fill(now, appdata.CopyReport{Every: policy.Duration(source.Every), Waits: k.database})
 	if a := c.attempt; a != nil && !a.hangs {
 		r.Copy.Bytes = int64(k.now.Sub(a.began) / (2 * time.Second))
 		r.Copy.Running = r.Copy.Bytes > 0
@@ -144,10 +143,10 @@ func (c *copier) look() {
 	}
 }
 
-func (c *copier) source() copying.Source {
+func (c *copier) source() appdata.Source {
 	last, st := c.kept.record.Dirs["/data"], c.m.StatusFunc()()
 	app := st.Apps[slices.IndexFunc(st.Apps, func(a status.App) bool { return a.Name == "myapp" })]
-	source := copying.Source{Since: last.Since, Final: last.Final, Every: time.Minute, Round: app.CopyRound}
+	source := appdata.Source{Since: last.Since, Final: last.Final, Every: time.Minute, Round: app.CopyRound}
 	isHolder := func(n status.Node) bool { return n.Name == last.Node && n.State == status.NodeUp }
 	if last.Node != c.name && slices.ContainsFunc(st.Nodes, isHolder) {
 		source.Holder = last.Node
@@ -155,15 +154,15 @@ func (c *copier) source() copying.Source {
 	return source
 }
 
-func (c *copier) offer() ([]stamp.Entry, error) {
+func (c *copier) offer() ([]appdata.Entry, error) {
 	if c.m == nil {
 		return nil, errors.New("the holder is down")
 	}
-	moment := stamp.Moment{Node: c.name, Now: c.kept.date(), Unstamped: time.Hour, InUse: len(c.runIDs()) > 0}
-	return stamp.Offer(c.kept.record, moment, c.found())
+	moment := appdata.Moment{Node: c.name, Now: c.kept.date(), Unstamped: time.Hour, InUse: len(c.runIDs()) > 0}
+	return appdata.Offer(c.kept.record, moment, c.found())
 }
 
-func (c *copier) begin(source copying.Source) {
+func (c *copier) begin(source appdata.Source) {
 	c.schedule.Begin(time.Duration(c.kept.now), source)
 	from := c.kept.copiers[source.Holder]
 	if from == nil {
@@ -189,7 +188,7 @@ func (c *copier) commit(a *attempt) error {
 	if err != nil {
 		return err
 	}
-	confirmed, err := stamp.Confirm(a.offered, end)
+	confirmed, err := appdata.Confirm(a.offered, end)
 	if err == nil {
 		c.stamp = confirmed[0].Stamp
 	}
@@ -201,6 +200,6 @@ func (c *copier) end(err error) {
 	if err == nil {
 		c.schedule.Succeeded(time.Duration(c.kept.now))
 	} else {
-		c.schedule.Failed(time.Duration(c.kept.now), copying.Failed, err.Error())
+		c.schedule.Failed(time.Duration(c.kept.now), appdata.Failed, err.Error())
 	}
 }

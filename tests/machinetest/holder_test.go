@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/policy/stamp"
+	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/status"
@@ -14,12 +14,12 @@ import (
 
 // What the nodes find while n1 has the data.
 var (
-	ownData        = stamp.Report{State: stamp.Fit, IsCopy: true, Since: 1, Start: 1, Holder: "n1@h", Holds: true}
-	ownDataIn040   = stamp.Report{State: stamp.Fit, IsCopy: true, Since: 1, Start: 1}
-	incompleteCopy = stamp.Report{State: stamp.Fit, IsCopy: true, Since: 1, Start: 1, Holder: "n1@h", Incomplete: true}
+	ownData        = appdata.Report{State: appdata.Fit, IsCopy: true, Since: 1, Start: 1, Holder: "n1@h", Holds: true}
+	ownDataIn040   = appdata.Report{State: appdata.Fit, IsCopy: true, Since: 1, Start: 1}
+	incompleteCopy = appdata.Report{State: appdata.Fit, IsCopy: true, Since: 1, Start: 1, Holder: "n1@h", Incomplete: true}
 )
 
-func (n *testNode) findsData(r stamp.Report) { n.step(machine.DataChecked{App: "myapp", Report: r}) }
+func (n *testNode) findsData(r appdata.Report) { n.step(machine.DataChecked{App: "myapp", Report: r}) }
 
 // heldByN1 runs myapp on the first of three voters. The others have incomplete copies.
 func heldByN1(t *testing.T, changes ...func(*cluster)) *cluster {
@@ -28,7 +28,7 @@ func heldByN1(t *testing.T, changes ...func(*cluster)) *cluster {
 	for _, change := range changes {
 		change(c)
 	}
-	for i, found := range []stamp.Report{ownData, incompleteCopy, incompleteCopy} {
+	for i, found := range []appdata.Report{ownData, incompleteCopy, incompleteCopy} {
 		c.nodes[i].boot()
 		c.nodes[i].findsData(found)
 	}
@@ -225,14 +225,14 @@ func TestAFirstStartWaitsForASecondLookOfABetterNode(t *testing.T) {
 		c.apps[0].HasData = true
 		for i, blank := range []int{1, 0, 0} {
 			c.nodes[i].boot()
-			c.nodes[i].findsData(stamp.Report{State: stamp.Fit, Blank: blank})
+			c.nodes[i].findsData(appdata.Report{State: appdata.Fit, Blank: blank})
 		}
 		c.run(10 * time.Second)
 		c.node("n2").call(startInCluster)
 		c.run(2 * time.Second)
 		want := "n2"
 		if filesCome {
-			c.node("n1").findsData(stamp.Report{State: stamp.Fit})
+			c.node("n1").findsData(appdata.Report{State: appdata.Fit})
 			want = "n1"
 		}
 		c.run(2 * time.Second)
@@ -257,7 +257,7 @@ func TestAServiceStaysWhereItsJobHasLostItsData(t *testing.T) {
 	}
 	c.node("n1").kill()
 	c.node("n1").boot()
-	c.node("n1").findsData(stamp.Report{State: stamp.Unfit, Problem: "/data is empty or missing", Holder: "n1@h"})
+	c.node("n1").findsData(appdata.Report{State: appdata.Unfit, Problem: "/data is empty or missing", Holder: "n1@h"})
 	c.run(10 * time.Minute)
 	wantServiceOn("n1")
 	doc := c.document("n2")

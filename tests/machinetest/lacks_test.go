@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/policy/stamp"
+	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/status"
@@ -43,14 +43,14 @@ func TestNoLackOfAStandbyHidesAnother(t *testing.T) {
 	c.apps[0].HasData, c.apps[0].EligibleRetries = true, 3
 	for _, n := range c.nodes {
 		n.boot()
-		n.findsData(stamp.Report{State: stamp.Fit})
+		n.findsData(appdata.Report{State: appdata.Fit})
 		n.step(machine.EligibilityChecked{App: "myapp"})
 	}
 	c.run(10 * time.Second)
 	lacks := []machine.Input{
 		machine.ProgramsChecked{Broken: map[policy.App]string{"myapp": "a lack: the unit is masked"}},
 		machine.EligibilityChecked{App: "myapp", Err: errors.New("a lack: the file is wrong")},
-		machine.DataChecked{App: "myapp", Report: stamp.Report{State: stamp.Unfit, Problem: "a lack: the data is missing"}},
+		machine.DataChecked{App: "myapp", Report: appdata.Report{State: appdata.Unfit, Problem: "a lack: the data is missing"}},
 	}
 	for i, lack := range lacks {
 		c.node("n2").step(lack)
@@ -70,16 +70,16 @@ func TestNoLackOfAMemberHidesThatOfAnother(t *testing.T) {
 	for _, n := range c.nodes {
 		n.boot()
 		for _, a := range c.apps {
-			n.step(machine.DataChecked{App: a.App, Report: stamp.Report{State: stamp.Fit}})
+			n.step(machine.DataChecked{App: a.App, Report: appdata.Report{State: appdata.Fit}})
 			n.step(machine.EligibilityChecked{App: a.App})
 		}
 	}
 	c.run(10 * time.Second)
 	lacks := []machine.Input{
 		machine.EligibilityChecked{App: "vip", Err: errors.New("a lack: the route is wrong")},
-		machine.DataChecked{App: "vip", Report: stamp.Report{State: stamp.Unfit, Problem: "a lack: the keys are missing"}},
+		machine.DataChecked{App: "vip", Report: appdata.Report{State: appdata.Unfit, Problem: "a lack: the keys are missing"}},
 		machine.EligibilityChecked{App: "myapp", Err: errors.New("a lack: the file is wrong")},
-		machine.DataChecked{App: "myapp", Report: stamp.Report{State: stamp.Unfit, Problem: "a lack: the data is missing"}},
+		machine.DataChecked{App: "myapp", Report: appdata.Report{State: appdata.Unfit, Problem: "a lack: the data is missing"}},
 	}
 	for i, lack := range lacks {
 		c.node("n2").step(lack)

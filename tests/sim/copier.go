@@ -5,14 +5,13 @@ import (
 	"slices"
 	"time"
 
-	"github.com/regent/regent/internal/policy/copying"
-	"github.com/regent/regent/internal/policy/stamp"
+	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/status"
 )
 
-// With Knobs.Kept, most apps have the key "copy_every". This file does the work of manager/internal/copies, with the real rules.
+// With Knobs.Kept, most apps have the key "copy_every". This file does the work of manager/internal/storage, with the real rules.
 // The file moves.go has the checks.
 
 const (
@@ -22,7 +21,7 @@ const (
 
 // copier is the part of one node process that fetches one dataset.
 type copier struct {
-	schedule copying.Schedule
+	schedule appdata.Schedule
 	transfer *transfer // nil: none is under way
 	wakeAt   Time
 }
@@ -32,7 +31,7 @@ type transfer struct {
 	from    *simNode
 	stamper *stamper // of that process
 	last    bool
-	offered []stamp.Entry
+	offered []appdata.Entry
 	content content // at the begin
 	torn    bool
 }
@@ -59,24 +58,24 @@ func (w *World) isInUse(a *simNode, d *dataset) bool {
 	return slices.ContainsFunc(a.runs, func(r *run) bool { return slices.Contains(w.groupOf(r.app), d) })
 }
 
-// withCopier completes a report of stamp.Judge.
-func (w *World) withCopier(a *simNode, d *dataset, r stamp.Report) stamp.Report {
+// withCopier completes a report of appdata.Judge.
+func (w *World) withCopier(a *simNode, d *dataset, r appdata.Report) appdata.Report {
 	if d.isKept() {
 		r.Copy.Every, r.Copy.Waits = policy.Duration(d.every), d.database
 		r.Copy = a.stampers[d.app].schedule.Fill(w.clockOf(a), r.Copy)
 	}
 	if r.Holds {
-		r.Copy = copying.Report{Every: r.Copy.Every, Round: r.Copy.Round}
+		r.Copy = appdata.CopyReport{Every: r.Copy.Every, Round: r.Copy.Round}
 	}
 	return r
 }
 
 func hasRound(b machine.AppHeartbeat) bool { return b.Round.ID != 0 }
 
-func (w *World) sourceOf(a *simNode, d *dataset) copying.Source {
+func (w *World) sourceOf(a *simNode, d *dataset) appdata.Source {
 	st := a.stampers[d.app]
 	last := st.watched.Dirs[dirName]
-	source := copying.Source{Since: last.Since, Final: last.Final, Every: d.every}
+	source := appdata.Source{Since: last.Since, Final: last.Final, Every: d.every}
 	holder := w.nodeOf(st.told.Holder)
 	mayAnswer := holder != nil && holder != a && w.now-a.news[holder.index].heardAt < a.lease.TTL
 	if mayAnswer && st.watched.Accepted == "" && !w.isInUse(a, d) {
@@ -128,13 +127,13 @@ func (w *World) cancelCopies(a *simNode, app policy.App) {
 	}
 }
 
-func (w *World) beginCopy(a *simNode, d *dataset, source copying.Source) {
+func (w *World) beginCopy(a *simNode, d *dataset, source appdata.Source) {
 	st, from := a.stampers[d.app], w.nodeOf(source.Holder)
 	st.schedule.Begin(w.clockOf(a), source)
 	if source.Round.ID != 0 && w.reachesStore(a) {
 		st.watched = d.record
 	}
-	if stamp.Judge(st.watched, a.name, d.found(a)).Holder != st.told.Holder {
+	if appdata.Judge(st.watched, a.name, d.found(a)).Holder != st.told.Holder {
 		w.lookAtData(a, d)
 		return
 	}
@@ -145,7 +144,7 @@ func (w *World) beginCopy(a *simNode, d *dataset, source copying.Source) {
 	t := &transfer{from: from, stamper: from.stampers[d.app], last: source.Round.Last, content: d.dirs[from.index].content, torn: d.isWritten()}
 	var err error
 	if t.offered, err = w.offer(a, d, t); err == nil {
-		_, err = stamp.Replace(st.watched, a.name, d.found(a), t.offered)
+		_, err = appdata.Replace(st.watched, a.name, d.found(a), t.offered)
 	}
 	if err != nil {
 		w.endCopy(a, d, err)
@@ -175,7 +174,7 @@ func (w *World) copyTime() time.Duration {
 	return w.data.scale(calmCopyMax, 30*time.Second)
 }
 
-func (w *World) offer(to *simNode, d *dataset, t *transfer) ([]stamp.Entry, error) {
+func (w *World) offer(to *simNode, d *dataset, t *transfer) ([]appdata.Entry, error) {
 	a := t.from
 	if a.pid == 0 || a.stampers[d.app] != t.stamper || a.frozen || a.cut[to.index] || to.cut[a.index] {
 		return nil, errBroken
@@ -183,8 +182,8 @@ func (w *World) offer(to *simNode, d *dataset, t *transfer) ([]stamp.Entry, erro
 	if w.reachesStore(a) && !w.data.happens(w.round.lag) {
 		t.stamper.watched = d.record
 	}
-	moment := stamp.Moment{Node: a.name, Now: w.date(), Unstamped: stampEvery, InUse: w.isInUse(a, d)}
-	return stamp.Offer(t.stamper.watched, moment, d.found(a))
+	moment := appdata.Moment{Node: a.name, Now: w.date(), Unstamped: stampEvery, InUse: w.isInUse(a, d)}
+	return appdata.Offer(t.stamper.watched, moment, d.found(a))
 }
 
 func (w *World) commitCopy(a *simNode, d *dataset, t *transfer) error {
@@ -195,12 +194,12 @@ func (w *World) commitCopy(a *simNode, d *dataset, t *transfer) error {
 	if err != nil {
 		return err
 	}
-	confirmed, err := stamp.Confirm(t.offered, end)
+	confirmed, err := appdata.Confirm(t.offered, end)
 	if err != nil {
 		return err
 	}
 	record := a.stampers[d.app].watched
-	replaced, err := stamp.Replace(record, a.name, d.found(a), confirmed)
+	replaced, err := appdata.Replace(record, a.name, d.found(a), confirmed)
 	if err != nil {
 		return err
 	}
@@ -208,7 +207,7 @@ func (w *World) commitCopy(a *simNode, d *dataset, t *transfer) error {
 	fetched := directory{content: pick(w.data, t.content, theirs.content), stamp: confirmed[0].Stamp, owners: theirs.owners}
 	fetched.torn = t.torn || theirs.content != t.content
 	w.replace(a, d, fetched, replaced[0].Unique)
-	if t.last && stamp.Judge(record, a.name, d.found(a)).Incomplete {
+	if t.last && appdata.Judge(record, a.name, d.found(a)).Incomplete {
 		return errIncomplete
 	}
 	return nil
@@ -220,11 +219,11 @@ func (w *World) endCopy(a *simNode, d *dataset, err error) {
 	switch {
 	case err == nil:
 		st.schedule.Succeeded(w.clockOf(a))
-	case errors.Is(err, stamp.ErrShared):
-		st.schedule.Failed(w.clockOf(a), copying.Shared, err.Error())
+	case errors.Is(err, appdata.ErrShared):
+		st.schedule.Failed(w.clockOf(a), appdata.Shared, err.Error())
 	default:
 		w.traceData(a, d, err.Error())
-		st.schedule.Failed(w.clockOf(a), copying.Failed, err.Error())
+		st.schedule.Failed(w.clockOf(a), appdata.Failed, err.Error())
 	}
 	w.lookAtData(a, d)
 }

@@ -5,14 +5,14 @@ import (
 	"slices"
 	"time"
 
-	"github.com/regent/regent/internal/policy/stamp"
+	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/status"
 )
 
 // With Knobs.Copies, each app writes to a directory, and the standbys copy it now and then. This file does the work of
-// manager/internal/stamps, with the real rule. The file losses.go has the checks.
+// manager/internal/storage, with the real rule. The file losses.go has the checks.
 
 // WithCopies gives the apps directories. It turns off the faults after which regent promises nothing about data.
 func (k *Knobs) WithCopies() {
@@ -36,7 +36,7 @@ type content struct {
 
 type directory struct {
 	content
-	stamp stamp.Stamp
+	stamp appdata.Stamp
 	wiped bool
 
 	torn   bool // it was fetched while the app wrote
@@ -48,7 +48,7 @@ type dataset struct {
 	app    policy.App
 	shared bool
 	dirs   []*directory // by node
-	record stamp.Record
+	record appdata.Record
 	truth
 	writer *run // the instance that has begun last
 	starts int
@@ -77,10 +77,10 @@ type knowledge struct {
 
 // stamper is what one node process knows about one dataset.
 type stamper struct {
-	watched  stamp.Record
-	told     stamp.Report
+	watched  appdata.Record
+	told     appdata.Report
 	epoch    policy.Epoch // of the last start
-	written  stamp.Entry
+	written  appdata.Entry
 	unsaved  bool
 	before   *baseline // nil: there is nothing to undo
 	excuse   excuse    // at the last claim
@@ -89,7 +89,7 @@ type stamper struct {
 }
 
 type baseline struct {
-	stamp.Before
+	appdata.Before
 	truth
 }
 
@@ -114,9 +114,9 @@ func (w *World) makeDatasets() {
 	}
 }
 
-func (d *dataset) found(a *simNode) []stamp.Found {
+func (d *dataset) found(a *simNode) []appdata.Found {
 	dir := d.dirs[a.index]
-	return []stamp.Found{{Name: dirName, MaxLag: stampMaxLag, Stamp: dir.stamp, Empty: dir.wiped, Original: d.shared, Kept: d.isKept()}}
+	return []appdata.Found{{Name: dirName, MaxLag: stampMaxLag, Stamp: dir.stamp, Empty: dir.wiped, Original: d.shared, Kept: d.isKept()}}
 }
 
 func (w *World) date() policy.Time { return policy.TimeOf(realBegin.Add(w.now)) }
@@ -168,7 +168,7 @@ func (w *World) lookAtData(a *simNode, d *dataset) {
 		w.undoFailedStart(a, d)
 		st.watched = d.record
 	}
-	if report := w.withCopier(a, d, stamp.Judge(st.watched, a.name, d.found(a))); report != st.told {
+	if report := w.withCopier(a, d, appdata.Judge(st.watched, a.name, d.found(a))); report != st.told {
 		st.told = report
 		w.tell(a, 0, machine.DataChecked{App: d.app, Report: report})
 	}
@@ -188,8 +188,8 @@ func (w *World) takeData(r *run) bool {
 		w.onNode(a, 200*time.Millisecond, func() { w.exec(r) })
 		return false
 	}
-	start := stamp.Start{Node: a.name, Epoch: r.epoch, Now: w.date(), NewID: w.id, Unstamped: stampEvery, GivenUp: r.givenUp}
-	entries, err := stamp.Begin(d.record, start, d.found(a))
+	start := appdata.Start{Node: a.name, Epoch: r.epoch, Now: w.date(), NewID: w.id, Unstamped: stampEvery, GivenUp: r.givenUp}
+	entries, err := appdata.Begin(d.record, start, d.found(a))
 	if err != nil {
 		w.traceData(a, d, err.Error())
 		w.Stats.WrongData++
@@ -201,12 +201,12 @@ func (w *World) takeData(r *run) bool {
 	w.noteOwner(a, d)
 	d.starts++
 	if w.reachesStore(a) {
-		d.record.Bases = stamp.BasesAfter(d.record, d.found(a), entries)
+		d.record.Bases = appdata.BasesAfter(d.record, d.found(a), entries)
 	}
 	if !restart {
 		st.before = nil
-		if record, found := stamp.AsSeen(d.record, d.found(a)); stamp.MayUndo(record, start, found[0]) {
-			st.before = &baseline{stamp.Before{Entry: record.Dirs[dirName], Stamp: found[0].Stamp}, d.truth}
+		if record, found := appdata.AsSeen(d.record, d.found(a)); appdata.MayUndo(record, start, found[0]) {
+			st.before = &baseline{appdata.Before{Entry: record.Dirs[dirName], Stamp: found[0].Stamp}, d.truth}
 		}
 	}
 	d.truth, d.writer = truth{a, d.dirs[a.index].content}, r
@@ -215,17 +215,17 @@ func (w *World) takeData(r *run) bool {
 	return true
 }
 
-func (w *World) stamp(a *simNode, d *dataset, s stamp.Stamp) {
+func (w *World) stamp(a *simNode, d *dataset, s appdata.Stamp) {
 	st := a.stampers[d.app]
 	d.dirs[a.index].stamp = s
-	st.written, st.unsaved = stamp.Entry{Stamp: s}, true
+	st.written, st.unsaved = appdata.Entry{Stamp: s}, true
 	w.traceData(a, d, "stamped")
 	w.saveStamp(a, d)
 }
 
 func (w *World) saveStamp(a *simNode, d *dataset) {
 	if st := a.stampers[d.app]; st.unsaved && w.reachesStore(a) && w.hasLease(a) {
-		d.record.Dirs, d.record.Accepted = map[string]stamp.Entry{dirName: st.written}, ""
+		d.record.Dirs, d.record.Accepted = map[string]appdata.Entry{dirName: st.written}, ""
 		st.unsaved = false
 	}
 }
@@ -278,7 +278,7 @@ func (w *World) undoFailedStart(a *simNode, d *dataset) {
 	if !slices.ContainsFunc(a.m.Status().Apps, func(s status.App) bool { return s.Name == d.app && s.FailedHere }) {
 		return
 	}
-	d.record = stamp.Undo(d.record, map[string]stamp.Before{dirName: st.before.Before})
+	d.record = appdata.Undo(d.record, map[string]appdata.Before{dirName: st.before.Before})
 	d.truth = st.before.truth
 	st.before, st.epoch = nil, 0
 	w.Stats.Undone++

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/regent/regent/internal/policy/stamp"
+	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/machine"
@@ -60,7 +60,7 @@ func (w *World) hasFitData(job policy.App) bool {
 		return true
 	}
 	report := w.withCopier(a, w.datasets[job], w.datasets[job].judge(a))
-	return report.State == stamp.Fit && report == a.stampers[job].told && !w.awaitsHolder(a, w.datasets[job])
+	return report.State == appdata.Fit && report == a.stampers[job].told && !w.awaitsHolder(a, w.datasets[job])
 }
 
 // strayJob checks that the job runs only beside its service. After all were told to start, a job without defects must run there.

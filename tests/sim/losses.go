@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/regent/regent/internal/policy/stamp"
+	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 )
@@ -197,7 +197,7 @@ func (w *World) dataBars(a *simNode, app policy.App) bool {
 		if w.Knobs.isJob(d.app) {
 			return w.holdsService(a, d) && w.awaitsHolder(a, d)
 		}
-		return d.judge(a).State != stamp.Fit || w.awaitsHolder(a, d)
+		return d.judge(a).State != appdata.Fit || w.awaitsHolder(a, d)
 	})
 }
 
@@ -208,7 +208,9 @@ func (w *World) holdsService(a *simNode, job *dataset) bool {
 	return last != nil && (last == job.holder || last != a && last.pid != 0)
 }
 
-func (d *dataset) judge(a *simNode) stamp.Report { return stamp.Judge(d.record, a.name, d.found(a)) }
+func (d *dataset) judge(a *simNode) appdata.Report {
+	return appdata.Judge(d.record, a.name, d.found(a))
+}
 
 func (w *World) awaitsHolder(a *simNode, d *dataset) bool {
 	if d.holder == nil || d.holder == a {
@@ -216,19 +218,19 @@ func (w *World) awaitsHolder(a *simNode, d *dataset) bool {
 	}
 	said := d.holder.stampers[d.app].told // a node outside the list does not look
 	switch {
-	case !stamp.Lacks(d.judge(a), said), w.catchesUp(d):
+	case !appdata.Lacks(d.judge(a), said), w.catchesUp(d):
 		return false
 	case d.holder.pid == 0:
 		return w.waitsForEver(d)
 	case w.instanceOn(d.holder, w.groupOf(d.app)[0].app) != nil: // an owner is never given up, even if its job has no data
 		return true
 	}
-	return said.State != stamp.Unfit || said.Holder != d.holder.name || w.waitsForEver(d)
+	return said.State != appdata.Unfit || said.Holder != d.holder.name || w.waitsForEver(d)
 }
 
 func (w *World) hasHolderLostData(s *policy.Spec) bool {
 	d := w.datasets[s.App]
-	return d.holder != nil && d.judge(d.holder).State == stamp.Unfit
+	return d.holder != nil && d.judge(d.holder).State == appdata.Unfit
 }
 
 // dataBound is the time that the data adds to a calm.

@@ -1,7 +1,7 @@
 package sim
 
 import (
-	"github.com/regent/regent/internal/policy/stamp"
+	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 )
@@ -10,11 +10,11 @@ import (
 // In a calm all nodes have the data, so no app may stay away from its best node. Package data simulates the rule itself.
 
 // dataReports are the findings of a node. The first is the healthy one.
-var dataReports = []stamp.Report{
-	{State: stamp.Fit, IsCopy: true, Since: 1, Start: 1},
-	{State: stamp.Fit, Since: 2, Start: 2},
-	{State: stamp.Fit, Blank: 1},
-	{State: stamp.Unfit, Problem: "it is old"},
+var dataReports = []appdata.Report{
+	{State: appdata.Fit, IsCopy: true, Since: 1, Start: 1},
+	{State: appdata.Fit, Since: 2, Start: 2},
+	{State: appdata.Fit, Blank: 1},
+	{State: appdata.Unfit, Problem: "it is old"},
 }
 
 func (w *World) examineData(a *simNode, app policy.App) {

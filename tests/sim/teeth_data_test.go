@@ -1,8 +1,8 @@
 package sim
 
-// dataTooth is a bug in internal/policy/stamp, which the simulation of the directories must notice.
+// dataTooth is a bug in internal/policy/appdata, which the simulation of the directories must notice.
 func dataTooth(name, file, old, broken string) tooth {
-	return tooth{name: "data: " + name, by: "TestDataIsNeitherLostNorRefused", pkg: "tests/sim/data", edits: []edit{{"internal/policy/stamp/" + file, old, broken}}}
+	return tooth{name: "data: " + name, by: "TestDataIsNeitherLostNorRefused", pkg: "tests/sim/data", edits: []edit{{"internal/policy/appdata/" + file, old, broken}}}
 }
 
 // writesTooth is such a bug that only a count of the writes can show.
@@ -30,7 +30,7 @@ var dataTeeth = []tooth{
 	writesTooth("a loss without a lag is not reported", "complete.go", " || r.isIncomplete(self, f)", ""),
 	writesTooth("a failed start outdates the copies", "undo.go", "r.Dirs[name] = before.Entry", ""),
 	writesTooth("an undone stamp counts as the newest", "undo.go", "if found[i].Stamp.SameOwner(u.Stamp) {", "if false {"),
-	lossTooth("a holder that is up is given up", "(mb):\n\t\treturn stamp.Present", "(mb):\n\t\treturn stamp.Lost"),
+	lossTooth("a holder that is up is given up", "(mb):\n\t\treturn appdata.Present", "(mb):\n\t\treturn appdata.Lost"),
 	lossTooth("a shutdown counts as a lost machine", " || mb.hasShutDown():", ":"),
 	lossTooth("a start command accepts a loss", "head.isStopped() || head.startedAgain()", "false"),
 	lossTooth("each drain accepts a loss", " && orderAbout(m, policy.KeyDrain, n).LoseData", ""),
@@ -40,8 +40,8 @@ var dataTeeth = []tooth{
 	holderTooth("an outage counts as a lost machine", "TestAnAppWaitsForItsHolderAfterAnOutageOfTheMajority", "up <= len(m.cfg.Voters)/2", "up < 0"),
 	holderTooth("a new process is not heard", "TestAHolderThatHasRestartedIsNotLost", ", m.hearsSuccessor(mb):", ":"),
 	holderTooth("its last start is forgotten", "TestAnOutdatedFinalStampStaysOutdatedWhenTheHolderLeaves", "m.lastDataOn(b,", "m.dataOn(b,"),
-	holderTooth("a crash counts as a lost machine", "TestAnAppWaitsForItsHolderAfterAProofOfDeath", "return stamp.Crashed", "return stamp.Lost"),
-	holderTooth("the app waits for a lost machine", "TestALostHolderIsReplacedAsFastAsWithoutData", "return stamp.Lost", "return stamp.Crashed"),
+	holderTooth("a crash counts as a lost machine", "TestAnAppWaitsForItsHolderAfterAProofOfDeath", "return appdata.Crashed", "return appdata.Lost"),
+	holderTooth("the app waits for a lost machine", "TestALostHolderIsReplacedAsFastAsWithoutData", "return appdata.Lost", "return appdata.Crashed"),
 	holderTooth("a copy from before the stop replaces version 0.4.0", "TestOnlyStopCopyDrainStartLeavesAHolderOf040", " && a.data.Copied > a.releasedAt", ""),
 	dataTooth("a copy from before the last owner passes", "rule.go", "case !s.SameOwner(last.Stamp) && !r.isAncestor(f):", "case false:"),
 	dataTooth("a copy may lag for ever", "rule.go", "case lag > f.MaxLag:", "case false:"),
@@ -53,16 +53,16 @@ var dataTeeth = []tooth{
 	dataTooth("a start ignores the numbers of other nodes", "rule.go", "min(s.Above, policy.EpochMax/4)", "0"),
 	dataTooth("an empty node makes the first start", "report.go", "case r.Blank == 0, p.State == Fit:", "case true:"),
 	dataTooth("without a record, old data passes", "report.go", "if p.Outdates(r) {", "if false {"),
-	{name: "data: a start ignores the reserved number", by: "TestTheNextStartOutdatesAStampWithoutARecord", pkg: "manager/internal/stamps", edits: []edit{
-		{"internal/policy/stamp/rule.go", "min(r.Reserved, policy.EpochMax/2)", "0"},
+	{name: "data: a start ignores the reserved number", by: "TestTheNextStartOutdatesAStampWithoutARecord", pkg: "manager/internal/storage", edits: []edit{
+		{"internal/policy/appdata/rule.go", "min(r.Reserved, policy.EpochMax/2)", "0"},
 	}},
 	{name: "data: a node without the key takes the app", by: "TestAllNodesOrNoneNameTheData", pkg: "cmd/regent", edits: []edit{
 		{inMachine + "data.go", "case !a.HasData && !m.othersNameData(a),", "case !a.HasData,"},
 	}},
 	{name: "data: a node without the key starts after a failover", by: "TestNoFailoverToANodeThatDoesNotNameTheData", pkg: "cmd/regent", edits: []edit{
-		{"internal/policy/stamp/rule.go", "!last.Mount && last.Node != self && r.Accepted != self", "!last.Mount && false"},
+		{"internal/policy/appdata/rule.go", "!last.Mount && last.Node != self && r.Accepted != self", "!last.Mount && false"},
 	}},
-	{name: "data: a new owner trusts its read", by: "TestAnOldAnswerOfTheStoreStampsNothing", pkg: "manager/internal/stamps", edits: []edit{
-		{"manager/internal/stamps/owner.go", "return e.Since == e.Start", "return false"},
+	{name: "data: a new owner trusts its read", by: "TestAnOldAnswerOfTheStoreStampsNothing", pkg: "manager/internal/storage", edits: []edit{
+		{"manager/internal/storage/owner.go", "return e.Since == e.Start", "return false"},
 	}},
 }

@@ -2,7 +2,7 @@ package sim
 
 const (
 	fileCopies  = inMachine + "copies.go"
-	fileDescent = "internal/policy/stamp/descent.go"
+	fileDescent = "internal/policy/appdata/descent.go"
 )
 
 // keptTooth is a bug in the rules for the key "copy_every", which the main simulation must notice.
@@ -19,7 +19,7 @@ var keptTeeth = []tooth{
 	keptTooth("a former owner sets nothing aside", "C1", edit{fileDescent, "case s.Node == self:", "case false:"}),
 	keptTooth("a planned move sets files aside", "C2", edit{fileDescent, "case s.Final != 0 && base.Final >= s.Final:", "case false:"}),
 	keptTooth("a database fails over", "C3|loss", edit{inMachine + "holder.go", "p.Database = m.dataOn(h.app, n).Copy.Waits", ""}),
-	keptTooth("a copy gets the stamp of its end", "loss|C3", edit{"internal/policy/stamp/offer.go", "\t\t\te.Final = 0", "\t\t\te = end[i]"}),
+	keptTooth("a copy gets the stamp of its end", "loss|C3", edit{"internal/policy/appdata/offer.go", "\t\t\te.Final = 0", "\t\t\te = end[i]"}),
 	keptTooth("the release waits for no copy", "C4|I5|I6", edit{inMachine + "owner.go", " || a.awaitsLastCopy()", ""}),
 	keptTooth("the stop waits for no copy", "C5", edit{fileCopies, "return k.head.move.HoldsStop() &&", "return false &&"}),
 	moveTooth("priority beats a newer copy", "TestTheNewestCopyReplacesALostHolder", edit{inMachine + "holder.go", " || m.keepingOf(head).isNewerOn(other, n)", ""}),

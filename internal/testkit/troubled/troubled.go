@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/policy/copying"
+	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/internal/policy/replica"
 	"github.com/regent/regent/internal/policy/standby"
 	"github.com/regent/regent/internal/policy/trouble"
@@ -85,7 +85,7 @@ func replicaIs(state replica.State) func(cluster) {
 }
 
 // copied gives the app the key copy_every, and its standby a report.
-func copied(r copying.Report) func(cluster) {
+func copied(r appdata.CopyReport) func(cluster) {
 	r.Every = policy.Duration(time.Minute)
 	return func(c cluster) { c.web.Candidates[0].Copy.Every, c.standby.Copy = r.Every, r }
 }
@@ -145,19 +145,19 @@ var examples = map[trouble.Kind]func(cluster){
 	trouble.RehearsalFailed: func(c cluster) { c.standby.Rehearsal = &standby.Result{Failure: "it has crashed"} },
 	trouble.NoFailover:      func(c cluster) { c.standby.Standing = status.StandingDenied },
 
-	trouble.NoRsync:        copied(copying.Report{Failure: copying.NoRsync, Error: "rsync is missing. Install it"}),
-	trouble.StandbyFull:    copied(copying.Report{Failure: copying.Full, Error: "no room"}),
-	trouble.CopyFails:      copied(copying.Report{Failure: copying.Failed, Error: "input/output error"}),
-	trouble.CopyShared:     copied(copying.Report{Failure: copying.Shared, Error: "/srv/www is shared"}),
-	trouble.SetAside:       copied(copying.Report{Aside: "/srv/aside", AsideCount: 1}),
-	trouble.DatabaseCopies: copied(copying.Report{Undecided: true, Database: copying.Database{Kind: "SQLite", Path: "/srv/www/db"}}),
+	trouble.NoRsync:        copied(appdata.CopyReport{Failure: appdata.NoRsync, Error: "rsync is missing. Install it"}),
+	trouble.StandbyFull:    copied(appdata.CopyReport{Failure: appdata.Full, Error: "no room"}),
+	trouble.CopyFails:      copied(appdata.CopyReport{Failure: appdata.Failed, Error: "input/output error"}),
+	trouble.CopyShared:     copied(appdata.CopyReport{Failure: appdata.Shared, Error: "/srv/www is shared"}),
+	trouble.SetAside:       copied(appdata.CopyReport{Aside: "/srv/aside", AsideCount: 1}),
+	trouble.DatabaseCopies: copied(appdata.CopyReport{Undecided: true, Database: appdata.Database{Kind: "SQLite", Path: "/srv/www/db"}}),
 	trouble.CopyKeyMissing: func(c cluster) { c.standby.Copy.Every = policy.Duration(time.Minute) },
 	trouble.CopyOverdue: func(c cluster) {
-		copied(copying.Report{})(c)
+		copied(appdata.CopyReport{})(c)
 		c.standby.LagMS = new(time.Hour.Milliseconds())
 	},
 	trouble.FirstCopy: func(c cluster) {
-		copied(copying.Report{})(c)
+		copied(appdata.CopyReport{})(c)
 		c.standby.Standing = status.StandingNoData
 	},
 

@@ -7,11 +7,9 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/async"
-	"github.com/regent/regent/internal/policy/copying"
+	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/internal/policy/rehearsal"
-	"github.com/regent/regent/internal/policy/stamp"
-	"github.com/regent/regent/manager/internal/copies"
-	"github.com/regent/regent/manager/internal/stamps"
+	"github.com/regent/regent/manager/internal/storage"
 	"github.com/regent/regent/manager/internal/workload"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy"
@@ -68,7 +66,7 @@ func (r *Reloader) WatchData(ctx context.Context) {
 }
 
 func (r *Reloader) configureCopies(c *config.Config) {
-	all := map[policy.App]copies.Data{}
+	all := map[policy.App]storage.Data{}
 	for _, app := range c.Apps {
 		if app.CopyEvery > 0 {
 			all[app.Name] = workload.Of(r.Runners.definition(c, app)).Copied()
@@ -89,17 +87,17 @@ func findApp(st *machine.Status, name policy.App) *status.App {
 type dataWatch struct {
 	*Reloader
 	app    *config.App
-	dirs   []stamps.Dir
-	copier *copies.Copier
+	dirs   []storage.Dir
+	copier *storage.Copier
 	stop   func()
 }
 
 func (w *dataWatch) run(ctx context.Context) {
-	var told stamp.Report
+	var told appdata.Report
 	var seen policy.Revision
-	var seenCopy copying.Report
+	var seenCopy appdata.CopyReport
 	var next time.Time
-	tell := func(report stamp.Report) {
+	tell := func(report appdata.Report) {
 		if report != told && ctx.Err() == nil {
 			told = report
 			w.Agent.Post(machine.DataChecked{App: w.app.Name, Report: report})
@@ -112,17 +110,17 @@ func (w *dataWatch) run(ctx context.Context) {
 		copied := w.copier.Report()
 		stored, err := w.Runners.Stamps.Watched(w.app.Name)
 		if err != nil {
-			tell(stamp.Report{State: stamp.Unfit, Problem: "can't read the record of the data: " + err.Error()})
+			tell(appdata.Report{State: appdata.Unfit, Problem: "can't read the record of the data: " + err.Error()})
 			next = time.Time{}
 			continue
 		} else if stored.Rev == seen && copied == seenCopy && time.Now().Before(next) {
 			w.copier.Steer(stored.Record, told)
 			continue
 		}
-		var report stamp.Report
+		var report appdata.Report
 		looked := async.Go(func() { report = w.look(ctx, stored.Record, copied) })
 		if !async.ReceiveWithin(ctx, looked, dataAnswerMax) {
-			tell(stamp.Report{State: stamp.Unfit, Problem: "the node can't look at the app's data. Look for a mount that hangs"})
+			tell(appdata.Report{State: appdata.Unfit, Problem: "the node can't look at the app's data. Look for a mount that hangs"})
 			async.Receive(ctx, looked)
 			next = time.Time{}
 			continue
@@ -130,17 +128,17 @@ func (w *dataWatch) run(ctx context.Context) {
 		tell(report)
 		seenCopy = copied
 		w.copier.Steer(stored.Record, told)
-		if seen, next = stored.Rev, time.Now().Add(suspectEvery/2); report.State == stamp.Fit && report.IsCopy && report.Lag == 0 && report.Copied == 0 {
+		if seen, next = stored.Rev, time.Now().Add(suspectEvery/2); report.State == appdata.Fit && report.IsCopy && report.Lag == 0 && report.Copied == 0 {
 			next = next.Add(min(dataEvery, w.app.MaxLag/5) - suspectEvery)
 		}
 	}
 }
 
-func (w *dataWatch) look(ctx context.Context, r stamp.Record, copied copying.Report) stamp.Report {
+func (w *dataWatch) look(ctx context.Context, r appdata.Record, copied appdata.CopyReport) appdata.Report {
 	if st := w.Agent.Status(); w.app.Schedule.IsSet() && findApp(st, w.app.Name).Node == st.Node {
 		w.Runners.Stamps.KeepIdle(ctx, w.app.Name, w.dirs)
 	}
-	return w.copier.Look(ctx, copied, func() stamp.Report { return w.Runners.Stamps.Look(ctx, r, w.dirs) })
+	return w.copier.Look(ctx, copied, func() appdata.Report { return w.Runners.Stamps.Look(ctx, r, w.dirs) })
 }
 
 // checkData returns why the owner of an app could not start it again on the directories that c names. It may hang.

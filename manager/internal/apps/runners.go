@@ -15,12 +15,11 @@ import (
 
 	"github.com/regent/regent/internal/policy/fault"
 	"github.com/regent/regent/manager/agent"
-	"github.com/regent/regent/manager/internal/copies"
 	"github.com/regent/regent/manager/internal/floatingip"
 	"github.com/regent/regent/manager/internal/guard"
 	"github.com/regent/regent/manager/internal/handover"
 	"github.com/regent/regent/manager/internal/keys"
-	"github.com/regent/regent/manager/internal/stamps"
+	"github.com/regent/regent/manager/internal/storage"
 	"github.com/regent/regent/manager/internal/workload"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/applog"
@@ -116,8 +115,8 @@ type Settings struct {
 	Logins    *keys.AppLogins // nil with an external NATS: apps get no login
 	Logs      *applog.Logs
 	Handovers *handover.Carrier
-	Stamps    *stamps.Stamper
-	Copies    *copies.Copies
+	Stamps    *storage.Stamper
+	Copies    *storage.Copies
 	Deadline  func() time.Duration // when the lease ends
 	Abort     func(app policy.App, reason error)
 	Remark    func(machine.Remarked)

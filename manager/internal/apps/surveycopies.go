@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/internal/policy/phrase"
-	"github.com/regent/regent/manager/internal/dircopy"
-	"github.com/regent/regent/manager/internal/stamps"
+	"github.com/regent/regent/manager/internal/storage"
 	"github.com/regent/regent/manager/internal/workload"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
@@ -28,8 +28,8 @@ func (r *Reloader) surveyCopies(files *config.Config) map[policy.App][]string {
 	if len(copied) == 0 {
 		return nil
 	}
-	noRsync := dircopy.Check()
-	databases := async.Map(copied, func(app config.App) dircopy.Database { return r.undecidedDatabase(files, app) })
+	noRsync := storage.CheckRsync()
+	databases := async.Map(copied, func(app config.App) appdata.Database { return r.undecidedDatabase(files, app) })
 	all := map[policy.App][]string{}
 	for i, app := range copied {
 		warnings := []string{}
@@ -44,31 +44,16 @@ func (r *Reloader) surveyCopies(files *config.Config) map[policy.App][]string {
 	return all
 }
 
-func (r *Reloader) undecidedDatabase(files *config.Config, app config.App) dircopy.Database {
+func (r *Reloader) undecidedDatabase(files *config.Config, app config.App) appdata.Database {
 	if app.DatabaseCopies != "" {
-		return dircopy.Database{}
+		return appdata.Database{}
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), searchMax)
 	defer cancel()
 	dirs := workload.Of(r.Runners.definition(files, app)).VisibleData()
-	var found dircopy.Database
-	if !async.Receive(ctx, async.Go(func() { found = findDatabase(ctx, dirs) })) { // a disk may hang
-		return dircopy.Database{}
+	var found appdata.Database
+	if !async.Receive(ctx, async.Go(func() { found = storage.FindDatabase(ctx, dirs) })) { // a disk may hang
+		return appdata.Database{}
 	}
 	return found
-}
-
-// findDatabase skips what it can't read, because a standby may lack the data.
-func findDatabase(ctx context.Context, dirs []stamps.Dir) dircopy.Database {
-	for _, dir := range dirs {
-		path, err := dir.Locate(ctx)
-		if err != nil || path == "" {
-			continue
-		}
-		db, _ := dircopy.FindDatabase(ctx, path)
-		if db.Kind != "" {
-			return db
-		}
-	}
-	return dircopy.Database{}
 }

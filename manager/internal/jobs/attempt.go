@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/async"
-	"github.com/regent/regent/internal/policy/stamp"
+	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/job"
@@ -143,7 +143,7 @@ func (j *instance) conclude() {
 	a, e := j.current, j.current.Result()
 	j.current, j.result.CleanupErr = nil, e.CleanupErr
 	unfit := e.CleanupErr != nil || a.stuckPID.Load() != 0 || !e.Started && j.ending.Err() == nil && j.problem() != nil
-	wrongData := errors.Is(e.Err, stamp.ErrRefused) && !j.InGroup(j.start.App)
+	wrongData := errors.Is(e.Err, appdata.ErrRefused) && !j.InGroup(j.start.App)
 	r := a.judge()
 	if !unfit && !wrongData && !a.wasEnded() {
 		if pause, ok := j.timer.TryAgain(j.facts(j.order.Load()), r); ok {

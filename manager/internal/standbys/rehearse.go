@@ -15,7 +15,7 @@ import (
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/policy/rehearsal"
 	"github.com/regent/regent/internal/policy/standby"
-	"github.com/regent/regent/manager/internal/stamps"
+	"github.com/regent/regent/manager/internal/storage"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
@@ -203,18 +203,18 @@ func (l *lead) findCopy(ctx context.Context) (dir string, _ error) {
 	random := make([]byte, rehearsal.TokenSize/2)
 	_, _ = rand.Read(random) // can't fail
 	token := hex.EncodeToString(random)
-	defer l.marks(l.life, l.group, token, func(m stamps.Mark) string {
+	defer l.marks(l.life, l.group, token, func(m storage.Mark) string {
 		m.Remove(l.life)
 		m.Name = answerTo(token)
 		m.Remove(l.life)
 		return ""
 	})
-	l.marks(ctx, l.group, token, func(m stamps.Mark) string { m.Put(ctx); return "" })
+	l.marks(ctx, l.group, token, func(m storage.Mark) string { m.Put(ctx); return "" })
 	var theirs rehearsal.Inspection
 	if err := l.Client.Call(ctx, l.request.On, l.step(rehearsal.Request{Step: rehearsal.Mark, Token: token}), &theirs); err != nil || theirs.Copy != "" {
 		return theirs.Copy, err
 	}
-	return l.marks(ctx, l.group, answerTo(token), func(m stamps.Mark) string { return m.Lacking(ctx) }), nil
+	return l.marks(ctx, l.group, answerTo(token), func(m storage.Mark) string { return m.Lacking(ctx) }), nil
 }
 
 func (l *lead) step(r rehearsal.Request) service.Request {

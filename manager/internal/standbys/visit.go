@@ -8,7 +8,7 @@ import (
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/policy/rehearsal"
-	"github.com/regent/regent/manager/internal/stamps"
+	"github.com/regent/regent/manager/internal/storage"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/status"
@@ -23,9 +23,9 @@ const diskMax = 10 * time.Second
 func answerTo(token string) string { return token + "-seen" }
 
 // marks calls do() with the mark of each member, and returns the first result that is not empty. A disk that hangs is such a result.
-func (s *Standbys) marks(ctx context.Context, group []policy.App, name string, do func(stamps.Mark) string) string {
+func (s *Standbys) marks(ctx context.Context, group []policy.App, name string, do func(storage.Mark) string) string {
 	return cmp.Or(async.Map(s.members(group), func(m member) string {
-		mark, result := stamps.Mark{App: m.Name, Name: name, Dirs: m.MayBeCopies()}, ""
+		mark, result := storage.Mark{App: m.Name, Name: name, Dirs: m.MayBeCopies()}, ""
 		if len(mark.Dirs) > 0 && !async.ReceiveWithin(ctx, async.Go(func() { result = do(mark) }), diskMax) {
 			return mark.Dirs[0].Name
 		}
@@ -35,7 +35,7 @@ func (s *Standbys) marks(ctx context.Context, group []policy.App, name string, d
 
 // answerMark is a step of its own, so that no copy has the time to carry a mark in either direction.
 func (s *Standbys) answerMark(ctx context.Context, group []policy.App, token string) (found rehearsal.Inspection) {
-	found.Copy = s.marks(ctx, group, token, func(owners stamps.Mark) string {
+	found.Copy = s.marks(ctx, group, token, func(owners storage.Mark) string {
 		lacking, own := owners.Lacking(ctx), owners
 		if own.Name = answerTo(token); lacking == "" {
 			own.Put(ctx)

@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"github.com/regent/regent/internal/disk"
-	"github.com/regent/regent/internal/policy/copydir"
+	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/policy/config"
 )
 
@@ -27,22 +27,22 @@ func (d Definition) checkCopied(path string) error {
 }
 
 // copyRefusal does not resolve the paths of other apps, whose disks may hang.
-func (d Definition) copyRefusal(dir string) copydir.Refusal {
-	if why := copydir.Check(dir); why != "" {
+func (d Definition) copyRefusal(dir string) appdata.Refusal {
+	if why := appdata.CheckDir(dir); why != "" {
 		return why
 	}
 	for _, file := range d.nodeFiles() {
 		entry := filepath.Join(realPath(filepath.Dir(file)), filepath.Base(file)) // a copy would also replace a link to the file
-		if copydir.Overlap(dir, entry) || copydir.Overlap(dir, realPath(file)) {
-			return copydir.Refusal("overlaps the node's own " + file)
+		if appdata.Overlap(dir, entry) || appdata.Overlap(dir, realPath(file)) {
+			return appdata.Refusal("overlaps the node's own " + file)
 		}
 	}
 	for _, app := range d.Config.Apps {
-		if slices.ContainsFunc(app.Mounts, func(m config.Mount) bool { return copydir.Overlap(dir, m.Path) }) {
-			return copydir.Refusal("overlaps a mount of " + app.Name)
+		if slices.ContainsFunc(app.Mounts, func(m config.Mount) bool { return appdata.Overlap(dir, m.Path) }) {
+			return appdata.Refusal("overlaps a mount of " + app.Name)
 		}
-		if app.Name != d.Name && slices.ContainsFunc(app.Data, func(s config.Storage) bool { return copydir.Overlap(dir, string(s)) }) {
-			return copydir.Refusal("overlaps the data of " + app.Name)
+		if app.Name != d.Name && slices.ContainsFunc(app.Data, func(s config.Storage) bool { return appdata.Overlap(dir, string(s)) }) {
+			return appdata.Refusal("overlaps the data of " + app.Name)
 		}
 	}
 	return ""
@@ -85,7 +85,7 @@ func (d Definition) checkAllCopied(dirs []string) error {
 			return err
 		}
 		resolved := realPath(dir)
-		i := slices.IndexFunc(earlier, func(other string) bool { return copydir.Overlap(resolved, other) })
+		i := slices.IndexFunc(earlier, func(other string) bool { return appdata.Overlap(resolved, other) })
 		if i >= 0 {
 			return fmt.Errorf("regent can't copy the data, because %s and %s overlap. Name only the outer directory", dirs[i], dir)
 		}

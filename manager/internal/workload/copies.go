@@ -1,7 +1,7 @@
 package workload
 
 import (
-	"github.com/regent/regent/manager/internal/copies"
+	"github.com/regent/regent/manager/internal/storage"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/policy"
 )
@@ -39,9 +39,9 @@ func (b copyBar) Take(h Host, i *run.Instance, s run.Start) (func() error, error
 }
 
 // Copied describes the app's data for its copies.
-func (w Workload) Copied() copies.Data {
+func (w Workload) Copied() storage.Data {
 	d := w.def
-	return copies.Data{
+	return storage.Data{
 		Dirs: w.VisibleData(), Every: d.CopyEvery, Bandwidth: int64(d.CopyBandwidth), Databases: d.DatabaseCopies,
 		NumericIDs: d.Compose != "", // the users of a container are not those of its machine
 		MakeVolume: w.MakeVolume, Check: d.checkCopied,

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/regent/regent/internal/async"
-	"github.com/regent/regent/manager/internal/stamps"
+	"github.com/regent/regent/manager/internal/storage"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/policy/config"
 )
@@ -18,14 +18,14 @@ type data struct{ Definition }
 func dataOf(d Definition) []Resource { return []Resource{data{d}} }
 
 // stamped returns the directories that get a stamp.
-func (d Definition) stamped() (dirs []stamps.Dir) {
+func (d Definition) stamped() (dirs []storage.Dir) {
 	for _, m := range d.Mounts {
 		if !m.Disposable && !slices.Contains(strings.Split(m.Options, ","), "ro") {
-			dirs = append(dirs, stamps.Dir{Name: m.Path, Locate: d.locator(config.Storage(m.Path)), Mount: true})
+			dirs = append(dirs, storage.Dir{Name: m.Path, Locate: d.locator(config.Storage(m.Path)), Mount: true})
 		}
 	}
 	for _, s := range d.Data {
-		dirs = append(dirs, stamps.Dir{Name: string(s), Locate: d.locator(s), MaxLag: d.MaxLag, Late: disks{d}.groupMayAttach() && d.CopyEvery == 0, Kept: d.CopyEvery > 0})
+		dirs = append(dirs, storage.Dir{Name: string(s), Locate: d.locator(s), MaxLag: d.MaxLag, Late: disks{d}.groupMayAttach() && d.CopyEvery == 0, Kept: d.CopyEvery > 0})
 	}
 	return dirs
 }
@@ -68,8 +68,8 @@ func (d data) checkStart(ctx context.Context) error {
 }
 
 // VisibleData returns the directories that a node can judge without a start.
-func (w Workload) VisibleData() []stamps.Dir {
-	return slices.DeleteFunc(w.def.stamped(), func(d stamps.Dir) bool { return d.Mount })
+func (w Workload) VisibleData() []storage.Dir {
+	return slices.DeleteFunc(w.def.stamped(), func(d storage.Dir) bool { return d.Mount })
 }
 
 // HasStamps reports whether a start judges any directory.

@@ -10,7 +10,7 @@ import (
 	"strconv"
 
 	"github.com/regent/regent/internal/policy/standby"
-	"github.com/regent/regent/manager/internal/stamps"
+	"github.com/regent/regent/manager/internal/storage"
 	"github.com/regent/regent/policy"
 )
 
@@ -41,12 +41,12 @@ func portOf(c policy.Check) uint16 {
 
 // MayBeCopies returns the directories of which each node may have its own copy. Those on a disk move with the app,
 // and so do those whose copies regent keeps.
-func (w Workload) MayBeCopies() []stamps.Dir {
-	return slices.DeleteFunc(w.VisibleData(), func(d stamps.Dir) bool { return d.Kept || w.def.onDisk(d.Name) })
+func (w Workload) MayBeCopies() []storage.Dir {
+	return slices.DeleteFunc(w.VisibleData(), func(d storage.Dir) bool { return d.Kept || w.def.onDisk(d.Name) })
 }
 
-// StampDisks is for the owner. Package stamps explains it.
-func (w Workload) StampDisks(ctx context.Context, st *stamps.Stamper) error {
+// StampDisks is for the owner. Package storage explains it.
+func (w Workload) StampDisks(ctx context.Context, st *storage.Stamper) error {
 	w.def.Runs = true
 	return st.StampDisks(ctx, w.def.Name, w.def.stamped())
 }

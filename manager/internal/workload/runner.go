@@ -7,10 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/regent/regent/manager/internal/copies"
 	"github.com/regent/regent/manager/internal/guard"
 	"github.com/regent/regent/manager/internal/keys"
-	"github.com/regent/regent/manager/internal/stamps"
+	"github.com/regent/regent/manager/internal/storage"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/applog"
 	"github.com/regent/regent/manager/run/osproc"
@@ -26,8 +25,8 @@ type Host struct {
 	Logins    *keys.AppLogins // nil with an external NATS: apps get no login
 	Logs      *applog.Logs
 	Handovers run.Handovers
-	Stamps    *stamps.Stamper
-	Copies    *copies.Copies
+	Stamps    *storage.Stamper
+	Copies    *storage.Copies
 	Deadline  func() time.Duration // when the lease ends
 	Abort     func(app policy.App, reason error)
 	Remark    func(machine.Remarked)

@@ -11,7 +11,7 @@ import (
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/policy/standby"
 	"github.com/regent/regent/manager/internal/compose"
-	"github.com/regent/regent/manager/internal/stamps"
+	"github.com/regent/regent/manager/internal/storage"
 	"github.com/regent/regent/policy/checkup"
 	"github.com/regent/regent/policy/config"
 )
@@ -24,7 +24,7 @@ func (d Definition) volumeLocator(name config.Storage) func(context.Context) (st
 		dir, err := volume.Dir(ctx)
 		file, hasPath := errors.AsType[*fs.PathError](err)
 		if !d.Runs && (d.onDisk(dir) || hasPath && (d.onDisk(file.Path) || d.groupMayMount() && belowMountPoint(file.Path))) {
-			return "", stamps.ErrLate
+			return "", storage.ErrLate
 		}
 		return dir, err
 	}

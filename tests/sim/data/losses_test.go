@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/policy/stamp"
+	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 )
@@ -24,7 +24,7 @@ type content struct {
 
 type files struct {
 	content
-	stamp stamp.Stamp
+	stamp appdata.Stamp
 }
 
 // ledger is a history in which each write counts. The clocks are right, and the store loses nothing.
@@ -38,7 +38,7 @@ type ledger struct {
 	shared bool
 	now    policy.Time
 	epoch  policy.Epoch
-	record stamp.Record
+	record appdata.Record
 	dirs   map[node.Name]*files
 
 	holder node.Name
@@ -86,8 +86,8 @@ func (l *ledger) tick() policy.Time {
 	return l.now
 }
 
-func (l *ledger) found(n node.Name) []stamp.Found {
-	return []stamp.Found{{Name: dirName, MaxLag: time.Hour, Stamp: l.dirs[n].stamp, Original: l.shared}}
+func (l *ledger) found(n node.Name) []appdata.Found {
+	return []appdata.Found{{Name: dirName, MaxLag: time.Hour, Stamp: l.dirs[n].stamp, Original: l.shared}}
 }
 
 // copy sometimes copies a directory to a standby.
@@ -104,7 +104,7 @@ func (l *ledger) isComplete(n node.Name) bool {
 
 func (l *ledger) start(n node.Name) {
 	l.epoch++
-	start := stamp.Start{Node: n, Epoch: l.epoch, Now: l.tick(), NewID: func() string { return "id" }, Unstamped: time.Minute}
+	start := appdata.Start{Node: n, Epoch: l.epoch, Now: l.tick(), NewID: func() string { return "id" }, Unstamped: time.Minute}
 	if l.IntN(4) > 0 {
 		start.GivenUp = l.any()
 	}
@@ -112,9 +112,9 @@ func (l *ledger) start(n node.Name) {
 		l.record.Accepted = n
 		l.note("accepted", n)
 	}
-	entries, err := stamp.Begin(l.record, start, l.found(n))
-	report := stamp.Judge(l.record, n, l.found(n))
-	if expected := report.State == stamp.Fit && (!report.Incomplete || start.GivenUp == l.holder); expected != (err == nil) {
+	entries, err := appdata.Begin(l.record, start, l.found(n))
+	report := appdata.Judge(l.record, n, l.found(n))
+	if expected := report.State == appdata.Fit && (!report.Incomplete || start.GivenUp == l.holder); expected != (err == nil) {
 		l.fail(n, "reports %+v, but its start says: %v", report, err)
 	}
 	if err != nil && l.isComplete(n) {
@@ -124,17 +124,17 @@ func (l *ledger) start(n node.Name) {
 		return
 	}
 	l.checkLosses(start)
-	if record, found := stamp.AsSeen(l.record, l.found(n)); l.IntN(3) == 0 && stamp.MayUndo(record, start, found[0]) {
-		l.failToStart(n, entries[0].Stamp, stamp.Before{Entry: record.Dirs[dirName], Stamp: found[0].Stamp})
+	if record, found := appdata.AsSeen(l.record, l.found(n)); l.IntN(3) == 0 && appdata.MayUndo(record, start, found[0]) {
+		l.failToStart(n, entries[0].Stamp, appdata.Before{Entry: record.Dirs[dirName], Stamp: found[0].Stamp})
 		return
 	}
 	l.run(n, entries[0].Stamp)
 }
 
-func (l *ledger) checkLosses(start stamp.Start) {
+func (l *ledger) checkLosses(start appdata.Start) {
 	n, accepted := start.Node, l.record.Accepted != ""
 	lost := slices.DeleteFunc(slices.Clone(l.latest.writes), func(w policy.Time) bool { return slices.Contains(l.dirs[n].writes, w) })
-	switch said := stamp.Losses(l.record, start, l.found(n)); {
+	switch said := appdata.Losses(l.record, start, l.found(n)); {
 	case l.isComplete(n) && len(said) > 0:
 		l.fail(n, "has all writes, but reports %v", said)
 	case len(lost) == 0 && n == l.holder:
@@ -155,7 +155,7 @@ func (l *ledger) checkLosses(start stamp.Start) {
 
 // covers reports whether a span has all lost writes. Accepted data may bring back writes that were reported as lost.
 // If the operator then accepts other data, the span need not name them again.
-func (l *ledger) covers(span stamp.Loss, lost []policy.Time) bool {
+func (l *ledger) covers(span appdata.Loss, lost []policy.Time) bool {
 	return !slices.ContainsFunc(lost, func(w policy.Time) bool {
 		isNamed := l.record.Accepted != "" && slices.Contains(l.named, w)
 		return w > span.To || w < span.From && !isNamed
@@ -163,7 +163,7 @@ func (l *ledger) covers(span stamp.Loss, lost []policy.Time) bool {
 }
 
 func (l *ledger) save(n node.Name) {
-	l.record.Dirs, l.record.Accepted = map[string]stamp.Entry{dirName: {Stamp: l.dirs[n].stamp}}, ""
+	l.record.Dirs, l.record.Accepted = map[string]appdata.Entry{dirName: {Stamp: l.dirs[n].stamp}}, ""
 }
 
 func (l *ledger) stampFinal(n node.Name) {
@@ -173,15 +173,15 @@ func (l *ledger) stampFinal(n node.Name) {
 }
 
 // failToStart is a start that writes nothing, and is undone.
-func (l *ledger) failToStart(n node.Name, first stamp.Stamp, before stamp.Before) {
-	isFit := func(n node.Name) bool { return stamp.Judge(l.record, n, l.found(n)).State == stamp.Fit }
+func (l *ledger) failToStart(n node.Name, first appdata.Stamp, before appdata.Before) {
+	isFit := func(n node.Name) bool { return appdata.Judge(l.record, n, l.found(n)).State == appdata.Fit }
 	wereFit := slices.DeleteFunc(slices.Clone(nodes), func(n node.Name) bool { return !isFit(n) })
 	l.dirs[n].stamp, l.dirs[n].ended = first, 0
 	l.copy(n)
 	l.stampFinal(n)
 	l.save(n)
 	l.copy(n)
-	l.record = stamp.Undo(l.record, map[string]stamp.Before{dirName: before})
+	l.record = appdata.Undo(l.record, map[string]appdata.Before{dirName: before})
 	l.note("undone", n)
 	for _, other := range wereFit {
 		if !isFit(other) {
@@ -191,7 +191,7 @@ func (l *ledger) failToStart(n node.Name, first stamp.Stamp, before stamp.Before
 }
 
 // run lets the app write, until it ends or its machine dies.
-func (l *ledger) run(n node.Name, first stamp.Stamp) {
+func (l *ledger) run(n node.Name, first appdata.Stamp) {
 	dir := l.dirs[n]
 	l.holder, dir.stamp, dir.ended = n, first, 0
 	l.note("start", n)

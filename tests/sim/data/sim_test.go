@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/policy/stamp"
+	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 )
@@ -17,7 +17,7 @@ var seeds = flag.Uint64("seeds", 500, "how many histories to simulate")
 
 // directory has a stamp, and what no node can see: its real content.
 type directory struct {
-	stamp   stamp.Stamp
+	stamp   appdata.Stamp
 	tenure  int      // counts the changes of the owner up to this content; 0: empty, -1: other data
 	claimed *machine // has stamped this content as its new owner, and has crashed
 	minutes int      // for how long the app had run
@@ -40,8 +40,8 @@ type world struct {
 	maxLag  int // minutes
 	now     policy.Time
 	epoch   policy.Epoch
-	record  stamp.Record
-	backup  stamp.Record
+	record  appdata.Record
+	backup  appdata.Record
 
 	machines []*machine
 	holder   *machine // has the current data
@@ -101,7 +101,7 @@ func (w *world) step() {
 		}
 		w.note("wiped", m)
 	case n == 14 && m != w.holder && w.record.Dirs != nil:
-		m.dir = directory{stamp: stamp.Stamp{ID: "other", Node: m.name, Since: w.epoch + 9, Start: w.epoch + 9, Age: 1}, tenure: -1}
+		m.dir = directory{stamp: appdata.Stamp{ID: "other", Node: m.name, Since: w.epoch + 9, Start: w.epoch + 9, Age: 1}, tenure: -1}
 		w.note("swapped", m)
 	case n == 15:
 		m.skew = time.Duration(w.IntN(48*60)-24*60) * time.Minute
@@ -123,26 +123,26 @@ func (w *world) copy(from, to *machine) {
 }
 
 // found gives each machine another path.
-func (w *world) found(m *machine) []stamp.Found {
-	return []stamp.Found{{Name: "/" + string(m.name), Mount: w.isMount, MaxLag: time.Duration(w.maxLag) * time.Minute, Stamp: m.dir.stamp, Empty: m.dir.tenure == 0}}
+func (w *world) found(m *machine) []appdata.Found {
+	return []appdata.Found{{Name: "/" + string(m.name), Mount: w.isMount, MaxLag: time.Duration(w.maxLag) * time.Minute, Stamp: m.dir.stamp, Empty: m.dir.tenure == 0}}
 }
 
-func (w *world) report(m *machine) stamp.Report { return stamp.Judge(w.record, m.name, w.found(m)) }
+func (w *world) report(m *machine) appdata.Report { return appdata.Judge(w.record, m.name, w.found(m)) }
 
 func (w *world) mayClaim(m *machine, up []*machine) bool {
-	var peers []stamp.Peer
+	var peers []appdata.Peer
 	for _, other := range w.machines {
 		if other != m && slices.Contains(up, other) {
-			peers = append(peers, stamp.Peer{Node: other.name, Report: w.report(other)})
+			peers = append(peers, appdata.Peer{Node: other.name, Report: w.report(other)})
 		} else if other != m {
-			peers = append(peers, stamp.Peer{Node: other.name})
+			peers = append(peers, appdata.Peer{Node: other.name})
 		}
 	}
 	state, _ := w.report(m).Among(peers)
-	if state != stamp.Fit {
+	if state != appdata.Fit {
 		w.note("refusal", m)
 	}
-	return state == stamp.Fit
+	return state == appdata.Fit
 }
 
 // start also runs the app for a while.
@@ -156,16 +156,16 @@ func (w *world) start(m *machine, up []*machine, crashes bool) {
 	if w.IntN(10) == 0 {
 		w.now = w.now.Add(time.Hour) // the app was stopped
 	}
-	start := stamp.Start{Node: m.name, Epoch: w.epoch, Above: above, Now: w.now.Add(m.skew), NewID: func() string { return fmt.Sprint(w.Uint64()) }, Unstamped: time.Minute}
+	start := appdata.Start{Node: m.name, Epoch: w.epoch, Above: above, Now: w.now.Add(m.skew), NewID: func() string { return fmt.Sprint(w.Uint64()) }, Unstamped: time.Minute}
 	start.GivenUp = w.report(m).Holder // losses_test.go varies this
-	entries, err := stamp.Begin(w.record, start, w.found(m))
+	entries, err := appdata.Begin(w.record, start, w.found(m))
 	if err != nil {
 		w.fail("%s has reported that it is fit, but: %v", m.name, err)
 	}
 	if current := w.holder.dir.tenure; w.record.Accepted == "" && (m.dir.tenure != current || w.recorded-m.dir.minutes > w.maxLag) {
 		w.fail("%s starts on %+v, but the app has had %d owners and %d minutes", m.name, m.dir, current, w.recorded)
 	}
-	if lag := time.Duration(entries[0].Age - max(m.dir.stamp.Age, stamp.Renamed(w.record, w.found(m)).Dirs[w.found(m)[0].Name].Age)); lag > time.Minute {
+	if lag := time.Duration(entries[0].Age - max(m.dir.stamp.Age, appdata.Renamed(w.record, w.found(m)).Dirs[w.found(m)[0].Name].Age)); lag > time.Minute {
 		w.fail("the start on %s leaves all copies %v further behind", m.name, lag)
 	}
 	if entries[0].Since == entries[0].Start {
@@ -188,10 +188,10 @@ func (w *world) start(m *machine, up []*machine, crashes bool) {
 	w.holder, m.dir.claimed, m.dir.stamp.Bare = m, nil, false // the app fills an empty directory at once
 	w.note("start", m)
 	for save := true; save; {
-		w.record, w.recorded = stamp.Record{Dirs: map[string]stamp.Entry{w.found(m)[0].Name: {Stamp: m.dir.stamp, Mount: w.isMount}}}, m.dir.minutes
+		w.record, w.recorded = appdata.Record{Dirs: map[string]appdata.Entry{w.found(m)[0].Name: {Stamp: m.dir.stamp, Mount: w.isMount}}}, m.dir.minutes
 		if to := w.any(); to != m && w.IntN(3) == 0 {
 			w.copy(m, to)
-			if w.report(to).State != stamp.Fit || w.report(to).Lag != 0 {
+			if w.report(to).State != appdata.Fit || w.report(to).Lag != 0 {
 				w.fail("a new copy on %s is not current: %+v", to.name, w.report(to))
 			}
 		}
@@ -223,7 +223,7 @@ func (w *world) loseStore(restores bool) {
 			w.copy(w.holder, m)
 		}
 	}
-	if w.record, w.epoch = (stamp.Record{}), 0; restores {
+	if w.record, w.epoch = (appdata.Record{}), 0; restores {
 		w.record, w.epoch = w.backup, w.holder.dir.stamp.Start+policy.RestoreGap
 		w.note("store set back", w.holder)
 	} else {

@@ -1,0 +1,50 @@
+package storage
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/regent/regent/internal/policy/appdata"
+)
+
+func TestACommitThatCannotBeCompletedLeavesRoomForANewCopy(t *testing.T) {
+	c := newHolder(t).Copier
+	journal := filepath.Join(c.node.Dir, "web", "commit.json")
+	must(t, os.Mkdir(filepath.Dir(journal), 0o700))
+	must(t, os.WriteFile(journal, []byte("damaged"), 0o600))
+	judge := func() appdata.Report { return appdata.Report{State: appdata.Fit, Holder: "b@h"} }
+	expect := func(want appdata.State) {
+		t.Helper()
+		if got := c.Look(t.Context(), appdata.CopyReport{}, judge); got.State != want || got.Holder != "b@h" {
+			t.Fatalf("got %s with the holder %q, want %s with b@h", got.State, got.Holder, want)
+		}
+	}
+	expect(appdata.Unfit)
+
+	c.attempt = &attempt{} // a look must not wait for this copy
+	c.turn <- struct{}{}
+	expect(appdata.Unfit)
+
+	must(t, os.Remove(journal))
+	c.attempt = nil
+	<-c.turn
+	expect(appdata.Fit)
+}
+
+func TestALookDoesNotWaitForACommit(t *testing.T) {
+	h := newHolder(t)
+	look := func(found appdata.State) appdata.State {
+		return h.Look(t.Context(), h.Report(), func() appdata.Report { return appdata.Report{State: found} }).State
+	}
+	look(appdata.Fit)
+	must(t, h.replace(func() error {
+		if got := look(appdata.Unfit); got != appdata.Fit {
+			t.Errorf("during the commit, the node is %s", got)
+		}
+		return nil
+	}))
+	if got := look(appdata.Unfit); got != appdata.Unfit {
+		t.Errorf("after the commit, the node is still %s", got)
+	}
+}

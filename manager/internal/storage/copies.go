@@ -1,0 +1,158 @@
+package storage
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"github.com/regent/regent/internal/policy/appdata"
+	"github.com/regent/regent/manager/internal/storage/internal/dircopy"
+	"github.com/regent/regent/manager/internal/storage/internal/stream"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
+)
+
+// Data is what this node's own file says about the data of an app.
+type Data struct {
+	Dirs       []Dir
+	Every      time.Duration // 0: regent keeps no copies
+	Bandwidth  int64         // in bytes per second; 0: no limit
+	Databases  config.DatabaseCopies
+	NumericIDs bool
+
+	MakeVolume func(context.Context, config.Storage) error
+	Check      func(path string) error // refuses a directory that must not be copied
+}
+
+// StreamSettings say how a node reaches the others.
+type StreamSettings = stream.Settings
+
+// CopiesSettings are what Copies need from their node. All fields are required.
+type CopiesSettings struct {
+	Self   node.Name
+	Dir    string // for the state of the copies
+	Stamps *Stamper
+	Status func() *machine.Status
+	Stream func() StreamSettings // called only when the node is connected
+	Log    *slog.Logger
+}
+
+// Copies has the copies of one node. Its methods may be called from any goroutine.
+type Copies struct {
+	CopiesSettings
+	life context.Context // outlasts the order to stop, because a shutdown is a planned move
+	end  context.CancelFunc
+	born time.Time
+
+	mu       sync.Mutex
+	apps     map[policy.App]*Copier
+	endpoint *stream.Endpoint // nil until an app has the key
+}
+
+// NewCopies does no I/O.
+func NewCopies(s CopiesSettings) *Copies {
+	c := &Copies{CopiesSettings: s, born: time.Now(), apps: map[policy.App]*Copier{}}
+	c.life, c.end = context.WithCancel(context.Background())
+	return c
+}
+
+// Close breaks off all copies.
+func (c *Copies) Close() {
+	c.end()
+	c.mu.Lock()
+	endpoint := c.endpoint
+	c.mu.Unlock()
+	if endpoint != nil {
+		endpoint.Close()
+	}
+}
+
+// Of returns the part for one app.
+func (c *Copies) Of(app policy.App) *Copier {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.apps[app] == nil {
+		c.apps[app] = &Copier{
+			node: c, app: app, log: c.Log.With("app", string(app)), turn: make(chan struct{}, 1), changed: make(chan struct{}, 1),
+			keeper:  dircopy.NewKeeper(app, filepath.Join(c.Dir, node.Token(string(app)))),
+			limiter: rate.NewLimiter(rate.Inf, 0),
+		}
+	}
+	return c.apps[app]
+}
+
+// Configure takes the apps with the key from a new configuration.
+func (c *Copies) Configure(all map[policy.App]Data) {
+	for app := range all {
+		c.Of(app)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for app, copier := range c.apps {
+		copier.configure(all[app])
+		if all[app].Every == 0 {
+			continue
+		}
+		if err := c.listen(); err != nil {
+			c.Log.Warn("the node can't serve copies of data", "cause", err)
+		}
+	}
+}
+
+// listen needs the lock.
+func (c *Copies) listen() (err error) {
+	if c.endpoint != nil || c.life.Err() != nil {
+		return c.life.Err()
+	}
+	c.endpoint, err = stream.Listen(c.Stream(), c.serve)
+	return err
+}
+
+func (c *Copies) dial(ctx context.Context, to node.Name) (net.Conn, error) {
+	c.mu.Lock()
+	err := c.listen()
+	endpoint := c.endpoint
+	c.mu.Unlock()
+	if err != nil {
+		return nil, err
+	}
+	return endpoint.Dial(ctx, to)
+}
+
+func (c *Copies) now() time.Duration { return time.Since(c.born) }
+
+// appIn returns an empty app if the status lacks it.
+func appIn(st *machine.Status, name policy.App) *status.App {
+	for i := range st.Apps {
+		if st.Apps[i].Name == name {
+			return &st.Apps[i]
+		}
+	}
+	return &status.App{}
+}
+
+// CheckRsync returns why this machine can't copy any data.
+func CheckRsync() error { return dircopy.Check() }
+
+// FindDatabase skips what it can't read, because a standby may lack the data.
+func FindDatabase(ctx context.Context, dirs []Dir) appdata.Database {
+	for _, dir := range dirs {
+		path, err := dir.Locate(ctx)
+		if err != nil || path == "" {
+			continue
+		}
+		db, _ := dircopy.FindDatabase(ctx, path)
+		if db.Kind != "" {
+			return appdata.Database{Kind: string(db.Kind), Path: db.Path}
+		}
+	}
+	return appdata.Database{}
+}

@@ -1,0 +1,265 @@
+package storage
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/policy/appdata"
+	"github.com/regent/regent/manager/internal/storage/internal/dircopy"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/config"
+)
+
+// attempt is the standby's end of one copy.
+type attempt struct {
+	*Copier
+	data     Data
+	source   appdata.Source
+	runsHere bool
+	cancel   context.CancelFunc
+
+	received, percent atomic.Int64
+
+	shown   appdata.CopyReport // the Copier's lock guards these two
+	shownAt time.Time
+}
+
+// progressEvery keeps short copies out of the heartbeats.
+const progressEvery = 2 * time.Second
+
+func (a *attempt) progress() appdata.CopyReport {
+	if a.source.Holder != "" && time.Since(a.shownAt) > progressEvery {
+		a.shown = appdata.CopyReport{Running: true, Bytes: a.received.Load(), Percent: int(a.percent.Load())}
+		a.shownAt = time.Now()
+	}
+	return a.shown
+}
+
+func (a *attempt) run(ctx context.Context) {
+	defer a.cancel()
+	if a.runsHere || !async.Send(ctx, a.turn, struct{}{}) {
+		a.conclude(ctx, ctx.Err())
+		return
+	}
+	defer func() { <-a.turn }()
+	err := a.try(ctx)
+	if err != nil || !a.source.Round.Last { // after a last copy, the app waits
+		err = errors.Join(err, a.keeper.Tidy(ctx))
+		a.searchDatabase(ctx)
+		a.conclude(ctx, err)
+		return
+	}
+	a.conclude(ctx, nil)
+	_ = a.keeper.Tidy(ctx) // the start or the next copy would meet the same error
+}
+
+func (a *attempt) try(ctx context.Context) error {
+	if a.source.Round.ID != 0 { // the app may have started or ended a moment ago
+		if err := a.node.Stamps.AwaitRecord(ctx, a.app); err != nil {
+			return fmt.Errorf("can't read the record of the data: %w", err)
+		}
+	}
+	own, report, err := a.see(ctx)
+	switch {
+	case err != nil:
+		return err
+	case a.Copier.source(own.Record, report).Holder != a.source.Holder:
+		return errOvertaken
+	case a.source.Holder == "":
+		return nil
+	}
+	if err := dircopy.Check(); err != nil {
+		return err
+	}
+	if err := a.makeVolumes(ctx, own); err != nil {
+		return err
+	}
+	return a.judge(ctx, a.copy(ctx))
+}
+
+// judge returns the result of an attempt. The slower standby of a move sees the app start elsewhere, which is no failure.
+func (a *attempt) judge(ctx context.Context, failure error) error {
+	if failure == nil && !a.source.Round.Last {
+		return nil
+	}
+	own, report, err := a.see(ctx)
+	now := a.Copier.source(own.Record, report)
+	switch {
+	case err != nil:
+		return err
+	case now.Since != a.source.Since, now.Holder != a.source.Holder:
+		return errOvertaken
+	case failure != nil || report.State == appdata.Fit && !report.Incomplete:
+		return failure
+	case now.Round != a.source.Round:
+		return errOvertaken
+	}
+	return fmt.Errorf("the app has left no final stamp on %s. See the log of that node", a.source.Holder)
+}
+
+func (a *attempt) see(ctx context.Context) (Sight, appdata.Report, error) {
+	own, err := a.node.Stamps.See(ctx, a.app, a.data.Dirs)
+	return own, appdata.Judge(own.Record, a.node.Self, own.Found), err
+}
+
+func (a *attempt) makeVolumes(ctx context.Context, own Sight) error {
+	for i, place := range own.Places {
+		if place.Info != nil {
+			continue
+		}
+		if err := a.data.MakeVolume(ctx, config.Storage(own.Found[i].Name)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (a *attempt) copy(ctx context.Context) error {
+	conn, err := a.node.dial(ctx, a.source.Holder)
+	if err != nil {
+		return fmt.Errorf("can't reach %s: %w", a.source.Holder, err)
+	}
+	defer func() { _ = conn.Close() }()
+	if err := send(conn, request{App: a.app}); err != nil {
+		return err
+	}
+	begin, err := receiveOffer(conn, a.source.Holder)
+	if err != nil {
+		return err
+	}
+	wanted, targets, err := a.choose(ctx, begin)
+	if err != nil || len(targets) == 0 {
+		return err
+	}
+	if err := send(conn, wanted); err != nil {
+		return err
+	}
+	fetched, err := a.keeper.Fetch(ctx, counted{conn, &a.received}, dircopy.Request{
+		Targets: targets, Last: a.source.Round.Last, NumericIDs: a.data.NumericIDs,
+		Progress: func(_ int64, percent int) { a.percent.Store(int64(percent)) },
+	})
+	if err != nil {
+		return err
+	}
+	if err := send(conn, request{App: a.app}); err != nil {
+		return err
+	}
+	end, err := receiveOffer(conn, a.source.Holder)
+	if err != nil {
+		return err
+	}
+	_, still, err := a.choose(ctx, end)
+	if err != nil {
+		return err
+	}
+	if !slices.Equal(targets, still) {
+		return errors.New("the directories have changed during the copy")
+	}
+	return a.commit(ctx, fetched, wanted, end)
+}
+
+// choose returns which of the offered directories this node copies, and where to.
+func (a *attempt) choose(ctx context.Context, o offer) (wanted choice, targets []dircopy.Target, _ error) {
+	own, err := a.node.Stamps.See(ctx, a.app, a.present().Dirs)
+	if err != nil {
+		return wanted, nil, err
+	}
+	replacements, err := appdata.Replace(own.Record, a.node.Self, own.Found, o.Stamps)
+	if err != nil {
+		return wanted, nil, err
+	}
+	for i, r := range replacements {
+		place := own.Places[r.Dir]
+		bothBlank := o.Stamps[i].Empty && own.Found[r.Dir].IsBlank() && place.Info != nil // no stamp would tell that they are the same directory
+		if bothBlank || slices.Contains(o.Missing, i) {
+			continue
+		}
+		if place.Path == "" {
+			return wanted, nil, fmt.Errorf("the volume %s does not exist", own.Found[r.Dir].Name)
+		}
+		if err := a.data.Check(place.Path); err != nil {
+			return wanted, nil, err
+		}
+		wanted.Dirs = append(wanted.Dirs, i)
+		targets = append(targets, dircopy.Target{Path: place.Path, Unique: r.Unique, OwnStamp: r.OwnStamp, Until: r.Until})
+	}
+	return wanted, targets, nil
+}
+
+func (a *attempt) commit(ctx context.Context, fetched *dircopy.Fetched, wanted choice, end offer) error {
+	var texts [][]byte
+	for _, i := range wanted.Dirs {
+		text, err := TextForCopy(end.Stamps[i])
+		if err != nil {
+			return err
+		}
+		texts = append(texts, text)
+	}
+	err := a.replace(func() error {
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		err := fetched.Commit(FileName(a.app), texts)
+		a.recovered.Store(err == nil)
+		if err == nil {
+			a.noteDatabase(fetched.Database)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	a.mu.Lock()
+	a.made, a.stuck = policy.TimeOf(time.Now()), nil
+	a.mu.Unlock()
+	a.wake()
+	return nil
+}
+
+func (a *attempt) noteDatabase(found dircopy.Database) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.database, a.searched = appdata.Database{Kind: string(found.Kind), Path: shorten(found.Path)}, true
+}
+
+// searchDatabase is for a standby that has got no copy since its boot, or since the app has left it.
+func (a *attempt) searchDatabase(ctx context.Context) {
+	a.mu.Lock()
+	searched := a.searched
+	a.mu.Unlock()
+	if searched {
+		return
+	}
+	own, report, err := a.see(ctx)
+	if err != nil || report.Holds {
+		return
+	}
+	var found dircopy.Database
+	for _, place := range own.Places {
+		if place.Info == nil || found.Kind != "" {
+			continue
+		}
+		if found, err = dircopy.FindDatabase(ctx, place.Path); err != nil {
+			return
+		}
+	}
+	a.noteDatabase(found)
+}
+
+// counted counts the bytes that it reads.
+type counted struct {
+	io.ReadWriter
+	bytes *atomic.Int64
+}
+
+func (c counted) Read(p []byte) (int, error) {
+	n, err := c.ReadWriter.Read(p)
+	c.bytes.Add(int64(n))
+	return n, err
+}

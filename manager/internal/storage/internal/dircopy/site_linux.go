@@ -1,0 +1,206 @@
+package dircopy
+
+// Where does a standby keep what belongs to one target?
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/internal/policy/appdata"
+)
+
+// The directories in a work directory.
+const (
+	stageName = "stage" // what rsync has fetched
+	twinName  = "top"   // an empty directory with the attributes of the top directory
+	basisName = "basis" // links to the old files that rsync may read; it has no symbolic link that could lead outside
+	spareName = "spare" // files from copies that were cut short; see sparePath
+)
+
+func digest(text string) string {
+	sum := sha256.Sum256([]byte(text))
+	return hex.EncodeToString(sum[:8])
+}
+
+func sparePath(path string) string {
+	name := digest(path)
+	return name[:1] + "/" + name[1:]
+}
+
+// lists are the files about one target in the keeper's directory.
+type lists struct {
+	plan   listFile // of the copy under way
+	record listFile // the plan of the last commit
+	former listFile // the record from before the app ran here
+}
+
+func (k *Keeper) listsOf(path string) lists {
+	base := listFile(filepath.Join(k.stateDir, digest(path)))
+	return lists{base + ".plan", base + ".record", base + ".former"}
+}
+
+// site is an open target.
+type site struct {
+	lists
+	workName string
+	target   tree
+
+	// These are set by openWork.
+	inside              bool
+	home, work, twin    dir // home has the work directory, and the files that are set aside
+	stage, basis, spare tree
+
+	opened []dir
+}
+
+func (k *Keeper) openSite(path string, create bool) (*site, error) {
+	root, err := resolve(path, create)
+	if err != nil {
+		return nil, err
+	}
+	name := appdata.FilePrefix + string(k.app) + ".copy-" + digest(path)
+	return &site{lists: k.listsOf(path), workName: name, target: tree{root: root}, work: noDir, opened: []dir{root}}, nil
+}
+
+func (s *site) closeTrees() {
+	for _, t := range []*tree{&s.target, &s.stage, &s.basis, &s.spare} {
+		t.close()
+	}
+}
+
+func (s *site) close() {
+	s.closeTrees()
+	for _, d := range s.opened {
+		d.close()
+	}
+}
+
+// hold keeps a directory open as long as the site.
+func (s *site) hold(d dir, err error) (dir, error) {
+	if err == nil {
+		s.opened = append(s.opened, d)
+	}
+	return d, err
+}
+
+// canWorkBeside tries whether files can move between the target and its parent. Mounts, quotas and rights may forbid that.
+func (s *site) canWorkBeside() bool {
+	parent, err := s.target.root.sub("..")
+	if err != nil {
+		return false
+	}
+	defer parent.close()
+	fd, err := s.target.root.open(".", unix.O_TMPFILE|unix.O_WRONLY)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = unix.Close(fd) }()
+	name := s.workName + ".probe"
+	err = unix.Linkat(unix.AT_FDCWD, procPath(fd), int(parent), name, unix.AT_SYMLINK_FOLLOW)
+	return parent.unlink(name) == nil && (err == nil || err == unix.EEXIST)
+}
+
+// private opens a directory that only the node's user can enter.
+func (d dir) private(name string, create bool) (dir, error) {
+	open := d.sub
+	if create {
+		_ = d.unlink(name) // a link in its place; fails for a directory
+		open = d.make
+	}
+	sub, err := open(name)
+	if err != nil {
+		return noDir, err
+	}
+	v, err := sub.stat("")
+	if err == nil && (v.user() != os.Geteuid() || v.mode&0o077 != 0) {
+		err = fmt.Errorf("other users can enter regent's directory %q. Remove it: %w", name, os.ErrPermission)
+	}
+	if err != nil {
+		sub.close()
+		return noDir, err
+	}
+	return sub, nil
+}
+
+func (s *site) findWork(inside, create bool) (err error) {
+	s.closeTrees()
+	s.inside, s.home = inside, s.target.root
+	if !inside {
+		if s.home, err = s.hold(s.target.root.sub("..")); err != nil {
+			return err
+		}
+	}
+	s.work, err = s.hold(s.home.private(s.workName, create))
+	return err
+}
+
+func (s *site) openWork(inside, create bool) (err error) {
+	if err := s.findWork(inside, create); err != nil {
+		return err
+	}
+	open := s.work.sub
+	if create {
+		open = s.work.make
+	}
+	s.basis.create = true
+	for name, d := range map[string]*dir{stageName: &s.stage.root, basisName: &s.basis.root, spareName: &s.spare.root, twinName: &s.twin} {
+		if *d, err = s.hold(open(name)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// clearWork empties the open work directory. Afterwards, no file in it is a link to a file of the target.
+func (s *site) clearWork(ctx context.Context, keepSpares bool) error {
+	if err := s.work.removeAll(ctx, basisName); err != nil {
+		return err
+	}
+	names := []string{stageName, twinName}
+	if !keepSpares || unlessGone(s.saveSpares(ctx)) != nil {
+		names = append(names, spareName)
+	}
+	for _, name := range names {
+		if err := s.work.removeAll(ctx, name); err != nil {
+			return err
+		}
+	}
+	_ = s.work.rmdir(spareName) // both stay if there are spare files
+	_ = s.home.rmdir(s.workName)
+	return nil
+}
+
+// saveSpares keeps what rsync has fetched. A power loss may have damaged it, so it only ever serves rsync as a basis.
+func (s *site) saveSpares(ctx context.Context) error {
+	stage, err := s.hold(s.work.sub(stageName))
+	if err != nil {
+		return err
+	}
+	root, err := s.hold(s.work.make(spareName))
+	if err != nil {
+		return err
+	}
+	spares := tree{root: root, create: true}
+	defer spares.close()
+	_, err = walk(stage, func(f found) error {
+		if ctx.Err() != nil || !f.isRegular() || f.is(linked) {
+			return ctx.Err()
+		}
+		d, name, err := spares.parent(sparePath(f.path))
+		if err != nil {
+			return err
+		}
+		if old, err := d.stat(name); err != nil || old.size > f.size {
+			return err
+		}
+		f.in.allowWrites()
+		return f.in.move(f.name, d, name)
+	})
+	return err
+}

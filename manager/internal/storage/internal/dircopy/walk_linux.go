@@ -1,0 +1,93 @@
+package dircopy
+
+import (
+	"errors"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/internal/policy/appdata"
+)
+
+// tick is how far the time of a file may lag behind the clock.
+const tick = 10 * time.Millisecond
+
+var errMount = errors.New("a mount point or a subvolume inside the data can't be copied. Mount it outside the data")
+
+// found is a file that a walk has reached.
+type found struct {
+	version
+	in         dir
+	name, path string
+}
+
+type walker struct {
+	visit   func(found) error
+	began   int64
+	device  uint64
+	stirred bool
+}
+
+// walk visits all data below root, each directory before its sorted names. It reports whether a directory has changed
+// meanwhile in such a way that the walk may have missed a renamed file.
+func walk(root dir, visit func(found) error) (stirred bool, err error) {
+	w := walker{visit: visit, began: time.Now().Add(-tick).UnixNano(), device: root.device()}
+	err = w.children(root, "")
+	return w.stirred, err
+}
+
+func (w *walker) children(d dir, prefix string) error {
+	first, err := d.stat("")
+	if err != nil {
+		return about(prefix, err)
+	}
+	names, err := d.names()
+	if unlessGone(err) != nil {
+		return about(prefix, err)
+	}
+	now, err := d.stat("")
+	if err != nil {
+		return about(prefix, err)
+	}
+	// The top directory has just got its stamp, and nothing is read before it.
+	if now.ctime != first.ctime || prefix != "" && now.ctime >= w.began {
+		w.stirred = true
+	}
+	for _, name := range names {
+		if prefix == "" && !appdata.IsData(name) {
+			continue
+		}
+		if err := w.child(d, name, prefix+name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (w *walker) child(d dir, name, path string) error {
+	v, err := d.stat(name)
+	switch {
+	case err != nil:
+		return about(path, err)
+	case !v.exists():
+		w.stirred = true
+		return nil
+	case v.is(mounted):
+		return about(path, errMount)
+	case len(path) > unix.PathMax-64: // rsync needs room for a prefix
+		return about(path[:64]+"...", unix.ENAMETOOLONG)
+	}
+	if err := w.visit(found{v, d, name, path}); err != nil || !v.isDir() {
+		return err
+	}
+	sub, err := d.sub(name)
+	if err != nil {
+		w.stirred = true
+		return about(path, unlessGone(err))
+	}
+	defer sub.close()
+	if sub.device() != w.device {
+		return about(path, errMount)
+	}
+	return w.children(sub, path+"/")
+}

@@ -1,0 +1,38 @@
+package storage
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+// remoteTypes has the file systems that several machines mount at once. Nobody can tell that of FUSE, so it counts.
+var remoteTypes = []string{"nfs", "nfs4", "cifs", "smb3", "ceph", "gfs2", "ocfs2", "lustre", "afs", "9p", "virtiofs", "beegfs", "gpfs", "fuse"}
+
+// usualTypes saves most looks at a copy from reading the list of all mounts.
+var usualTypes = []uint32{unix.EXT4_SUPER_MAGIC, unix.XFS_SUPER_MAGIC, unix.BTRFS_SUPER_MAGIC}
+
+func (o *opened) isRemote() bool {
+	var fs unix.Statfs_t
+	if o.root != nil && unix.Statfs(o.root.Name(), &fs) == nil && slices.Contains(usualTypes, uint32(fs.Type)) {
+		return false
+	}
+	mounts, _ := os.ReadFile("/proc/self/mountinfo")
+	return isRemote(string(mounts), o.device)
+}
+
+func isRemote(mountinfo string, device uint64) bool {
+	number := fmt.Sprintf("%d:%d", unix.Major(device), unix.Minor(device))
+	for line := range strings.Lines(mountinfo) {
+		mount, source, _ := strings.Cut(line, " - ")
+		if fields := strings.Fields(mount); len(fields) > 2 && fields[2] == number {
+			kind, _, _ := strings.Cut(source, " ")
+			kind, _, _ = strings.Cut(kind, ".")
+			return slices.Contains(remoteTypes, kind)
+		}
+	}
+	return false
+}

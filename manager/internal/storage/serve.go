@@ -1,0 +1,144 @@
+package storage
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+
+	"golang.org/x/time/rate"
+
+	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/policy/appdata"
+	"github.com/regent/regent/manager/internal/storage/internal/dircopy"
+	"github.com/regent/regent/policy/node"
+)
+
+// The holder's end of a copy.
+
+func (c *Copies) serve(ctx context.Context, peer node.Name, conn net.Conn) {
+	r, err := receive[request](conn)
+	if err != nil {
+		return
+	}
+	if !slices.Contains(slices.Concat(appIn(c.Status(), r.App).Nodes...), peer) {
+		_ = refuse(conn, fmt.Errorf("%s is not in the list of the app", peer))
+		return
+	}
+	copier := c.Of(r.App)
+	async.Receive(ctx, async.Go(func() { // a disk that hangs must not keep the node from ending
+		if err := copier.serve(ctx, conn); err != nil {
+			copier.log.Debug("a standby has not got its copy", "node", peer, "cause", err) // the standby reports it
+		}
+	}))
+}
+
+func refuse(conn io.Writer, why error) error {
+	return errors.Join(why, send(conn, offer{Refusal: why.Error()}))
+}
+
+func (c *Copier) serve(ctx context.Context, conn net.Conn) error {
+	data := c.present()
+	begin, places, err := c.offer(ctx, data)
+	if err != nil {
+		return refuse(conn, err)
+	}
+	if err := send(conn, begin); err != nil {
+		return err
+	}
+	wanted, err := receive[choice](conn)
+	if err != nil {
+		return err
+	}
+	var sources []dircopy.Source
+	for _, i := range wanted.Dirs {
+		if i < 0 || i >= len(places) || places[i].Info == nil {
+			return fmt.Errorf("there is no directory number %d", i)
+		}
+		sources = append(sources, dircopy.Source{Path: places[i].Path, Seen: places[i].Info, TopOnly: begin.Stamps[i].Empty})
+	}
+	if err := dircopy.Serve(ctx, limited{conn, ctx, c.limiter}, sources); err != nil {
+		return err
+	}
+	end, _, whyNot := c.offer(ctx, data)
+	if whyNot == nil {
+		end.Stamps, whyNot = appdata.Confirm(begin.Stamps, end.Stamps)
+	}
+	if _, err := receive[request](conn); err != nil { // the standby may need long to sync its disk
+		return err
+	}
+	if whyNot != nil {
+		return refuse(conn, whyNot)
+	}
+	return send(conn, end)
+}
+
+func (c *Copier) offer(ctx context.Context, data Data) (o offer, _ []Place, _ error) {
+	if data.Every == 0 {
+		return o, nil, errors.New("the app lacks the key copy_every")
+	}
+	if err := dircopy.Check(); err != nil {
+		return o, nil, err
+	}
+	own, err := c.node.Stamps.See(ctx, c.app, data.Dirs)
+	if err != nil {
+		return o, nil, err
+	}
+	for i, place := range own.Places {
+		if place.Info == nil {
+			o.Missing = append(o.Missing, i)
+		} else if err := data.Check(place.Path); err != nil {
+			return o, nil, err
+		}
+	}
+	moment := c.node.Stamps.Moment(data.Dirs, c.isHeld())
+	o.Stamps, err = appdata.Offer(own.Record, moment, own.Found)
+	return o, own.Places, err
+}
+
+// isHeld reports whether any member of the app's group runs. Each one may write to the directories.
+func (c *Copier) isHeld() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.holds > 0
+}
+
+// limited writes no faster than its limiter allows.
+type limited struct {
+	io.ReadWriter
+	ctx     context.Context
+	limiter *rate.Limiter
+}
+
+const (
+	pieceSize    = 16 << 10 // bytes
+	burstsPerSec = 20
+)
+
+func setBandwidth(l *rate.Limiter, bytesPerSecond int64) {
+	l.SetBurst(max(pieceSize, int(bytesPerSecond/burstsPerSec)))
+	if bytesPerSecond == 0 {
+		l.SetLimit(rate.Inf)
+	} else {
+		l.SetLimit(rate.Limit(bytesPerSecond))
+	}
+}
+
+func (l limited) Write(p []byte) (written int, _ error) {
+	if l.limiter.Limit() == rate.Inf {
+		return l.ReadWriter.Write(p)
+	}
+	for piece := range slices.Chunk(p, pieceSize) {
+		if err := l.limiter.WaitN(l.ctx, len(piece)); err != nil {
+			return written, err
+		}
+		n, err := l.ReadWriter.Write(piece)
+		written += n
+		if err != nil {
+			return written, err
+		}
+	}
+	return written, nil
+}

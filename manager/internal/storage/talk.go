@@ -1,0 +1,77 @@
+package storage
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net"
+	"time"
+
+	"github.com/regent/regent/internal/policy/appdata"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
+)
+
+// The standby sends a request, gets an offer, and sends its choice. Then package dircopy has the stream. The standby repeats
+// the request, and the second offer has the stamps for the copy. Each message is JSON, after its length in four bytes.
+
+type request struct {
+	App policy.App `json:"app"`
+}
+
+type offer struct {
+	Stamps  []appdata.Entry `json:"stamps,omitempty"`
+	Missing []int           `json:"missing,omitempty"` // these directories don't exist
+	Refusal string          `json:"refusal,omitempty"`
+}
+
+type choice struct {
+	Dirs []int `json:"dirs"` // indexes into the offer, so that no standby names a path
+}
+
+type message interface{ request | offer | choice }
+
+const (
+	messageMax = 1 << 20 // bytes
+	offerMax   = 30 * time.Second
+)
+
+func send[M message](to io.Writer, m M) error {
+	text, err := json.Marshal(m)
+	if err != nil {
+		return err
+	}
+	length := binary.BigEndian.AppendUint32(nil, uint32(len(text)))
+	_, err = to.Write(append(length, text...))
+	return err
+}
+
+func receive[M message](from io.Reader) (m M, _ error) {
+	var length uint32
+	if err := binary.Read(from, binary.BigEndian, &length); err != nil {
+		return m, err
+	}
+	if length > messageMax {
+		return m, fmt.Errorf("a message has %d bytes", length)
+	}
+	text := make([]byte, length)
+	if _, err := io.ReadFull(from, text); err != nil {
+		return m, err
+	}
+	err := json.Unmarshal(text, &m)
+	return m, err
+}
+
+func receiveOffer(conn net.Conn, holder node.Name) (offer, error) {
+	timer := time.AfterFunc(offerMax, func() { _ = conn.Close() }) // the holder's disk may hang
+	defer timer.Stop()
+	o, err := receive[offer](conn)
+	if err != nil {
+		return o, fmt.Errorf("%s does not answer: %w", holder, err)
+	}
+	if o.Refusal != "" {
+		return o, fmt.Errorf("on %s, %s", holder, o.Refusal)
+	}
+	return o, nil
+}

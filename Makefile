@@ -256,7 +256,7 @@ chaos-leases: ## the part of chaos that measures leases: lost machines, pauses, 
 	go test ./tests/chaos -run '^TestLease' -v -count=1 -timeout 60m -leases $(CHAOSFLAGS)
 
 chaos-pauses: package ## the part of chaos that pauses and cuts the network under redis, a NATS queue group and a PostgreSQL lock
-	go test ./tests/install -run 'TestRedisOutlivesPauses|TestOwnerLosesOnlyTheOtherNodes|TestClientsAreBackBeforeTheQuorum' -v -count=1 -timeout 30m -install -pauses
+	go test ./tests/install -run 'TestRedisOutlivesPauses|TestPausesInARow|TestOwnerLosesOnlyTheOtherNodes|TestClientsAreBackBeforeTheQuorum' -v -count=1 -timeout 30m -install -pauses
 
 chaos-short: ## the part of chaos that CI runs; needs root
 	$(call GATE,./tests/chaos) -run 'TestChaos$$|TestObserver' -args -chaos=short $(CHAOSFLAGS)

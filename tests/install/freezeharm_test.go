@@ -7,6 +7,7 @@ package install
 import (
 	"fmt"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -157,6 +158,28 @@ func TestOwnerLosesOnlyTheOtherNodes(t *testing.T) {
 		c.runsOn(t, c.b, c.c)
 		c.hub.asRoot(t, "for _ in 1 2 3 4 5 6; do sleep 1; bash -c ': </dev/tcp/10.0.0.1/80'; done")
 	})
+}
+
+// A client reaches the frozen app in each gap between the pauses, but the gap may be too short for a login at the servers.
+func TestPausesInARow(t *testing.T) {
+	needPauses(t)
+	c := newCluster(t, "nginx", "{unit: nginx.service}", "")
+	c.runsOn(t, c.a)
+	c.hub.asRoot(t, `systemd-run bash -c 'while sleep 0.05; do timeout 0.3 bash -c ": </dev/tcp/10.0.0.1/80" & done'`)
+	const processes = "busybox pidof nginx | tr ' ' '\\n' | sort"
+	before := c.a.asRoot(t, processes)
+	for _, pauses := range [][]string{{"3.4", "2.2"}, {"3.2", "2"}, {"3.3", "2.4"}, {"3.5", "1.8"}, {"3.6", "1.2", "2.2"}} {
+		var script []string
+		for _, length := range pauses {
+			script = append(script, pauseNetwork, "sleep "+length, resumeNetwork, "sleep 0.3")
+		}
+		c.hub.asRoot(t, strings.Join(script, "\n"))
+		time.Sleep(5 * time.Second) // a kill may come late
+		c.runsOn(t, c.all...)
+		equal(t, fmt.Sprint("the processes on a after pauses of ", pauses), c.a.asRoot(t, processes), before)
+	}
+	c.a.asRoot(t, "journalctl -u regent | grep app_thawed")
+	losesOnlyTheOthers(portRefuses)(t, c)
 }
 
 // Three stock servers need many seconds to find each other after a pause. Meanwhile a client reaches the frozen app.

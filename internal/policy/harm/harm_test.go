@@ -1,39 +1,47 @@
 package harm
 
 import (
+	"slices"
 	"testing"
 	"time"
 )
 
+// The sweeps over pauses and cuts are in package cutoff, which has the pace of the questions.
 func TestOnlyACutIsReported(t *testing.T) {
-	type network struct{ machines, servers bool }
-	paused, cut, whole := network{}, network{machines: true}, network{true, true}
+	answers := map[rune]Answer{'.': Silent, 'o': Overheard, 'r': Replied, 'S': Replied}
 	for name, c := range map[string]struct {
-		moments []network // one for each step
-		reports int
+		questions string // a letter for each; with S, the servers answer too
+		reports   []int  // after these questions
 	}{
-		"a pause":                          {[]network{paused, paused, paused, paused}, 0},
-		"a pause ends without a quorum":    {[]network{paused, whole, whole, whole, whole}, 0},
-		"a client is back before a server": {[]network{paused, cut, whole, whole}, 0},
-		"a second pause":                   {[]network{whole, whole, paused, paused, cut, whole}, 0},
-		"a cut":                            {[]network{cut, cut, cut}, 1},
-		"a pause ends in a cut":            {[]network{paused, paused, cut, cut, cut}, 1},
-		"a cut follows a stall":            {[]network{whole, whole, cut, cut}, 1},
-		"a cut lasts":                      {[]network{cut, cut, cut, cut, cut, cut}, 2},
+		"a pause":                          {"o..........", nil},
+		"a pause ends without a quorum":    {"...SSSSSSSS", nil},
+		"a client is back before a server": {"...rrrrSSSS", nil},
+		"two pauses":                       {"...roo..rrS", nil},
+		"a short second pause":             {"...rrrorrrS", nil},
+		"four pauses":                      {"...oro..oro..oro..orrS", nil},
+		"the servers answer between many":  {"r.r.r.S.r.r.r.S.r.r........", nil},
+		"a cut":                            {"rrrrrr", []int{5}},
+		"a cut behind a firewall":          {"oooooo", []int{5}},
+		"a pause ends in a cut":            {"..rrrrrr", []int{7}},
+		"a cut follows a stall":            {"SSrrrrr", []int{6}},
+		"a cut lasts":                      {"rrrrrrrrrrr", []int{5, 10}},
+		"a cut with a rare client":         {"o...o...o...o.....", []int{17}},
 	} {
-		step, reports := AskMachines, 0
-		for _, now := range c.moments {
-			answered := now.machines
-			if step == AskServers {
-				answered = now.servers
+		var s Suspicion
+		var reports []int
+		for i, letter := range c.questions {
+			now := time.Duration(i) * MachinesMax
+			s.NoteMachines(answers[letter], now)
+			if letter == 'S' {
+				s.Restart(now)
 			}
-			step = step.Next(answered)
-			if step == Report {
-				reports++
+			if s.IsCutOff(now) {
+				reports = append(reports, i)
+				s.Restart(now)
 			}
 		}
-		if reports != c.reports {
-			t.Errorf("%s: %d reports, want %d", name, reports, c.reports)
+		if !slices.Equal(reports, c.reports) {
+			t.Errorf("%s: reports after the questions %v, want %v", name, reports, c.reports)
 		}
 	}
 }

@@ -20,12 +20,12 @@ import (
 	"github.com/regent/regent/manager/internal/halfopen"
 )
 
-// pingLead spares the peers a handshake if a ping is answered.
+// pingLead spares the peers a handshake if a ping is answered. It is also the time between repeated pings.
 const pingLead = 100 * time.Millisecond
 
 var errAnswered = errors.New("a machine has answered")
 
-func anyAnswers(ctx context.Context, all []netip.AddrPort) bool {
+func anyAnswers(ctx context.Context, all, pingedAgain []netip.AddrPort) bool {
 	ctx, cancel := context.WithTimeout(ctx, harm.MachinesMax)
 	defer cancel()
 	ctx, end := context.WithCancelCause(ctx)
@@ -42,6 +42,15 @@ func anyAnswers(ctx context.Context, all []netip.AddrPort) bool {
 				end(errAnswered)
 			}
 		})
+	}
+	for _, to := range pingedAgain {
+		for wait := pingLead; wait < harm.MachinesMax; wait += pingLead {
+			asking.Go(func() {
+				if async.Sleep(ctx, wait) && answersPing(ctx, to.Addr()) {
+					end(errAnswered)
+				}
+			})
+		}
 	}
 	asking.Wait()
 	return errors.Is(context.Cause(ctx), errAnswered)

@@ -26,24 +26,33 @@ const (
 	discardPort = 9 // for a machine without a known port; see answersConnect
 )
 
-func anyMachineAnswers(ctx context.Context, apps []*frozenApp) bool {
+// askMachines asks even the peers that have just sent something, because their packets would hide a short pause.
+func askMachines(ctx context.Context, apps []*frozenApp, insist bool) harm.Answer {
 	inner := findInnerBridges()
 	p := findPeers(apps)
-	if len(inner.sample(p.talking)) > 0 {
-		return true
-	}
 	var asked []netip.AddrPort
-	for _, kind := range [][]netip.AddrPort{p.ofApps, p.ofOthers, gateways(), neighbours()} {
+	for _, kind := range [][]netip.AddrPort{p.talking, p.ofApps, p.ofOthers, gateways(), neighbours()} {
 		asked = append(asked, inner.sample(kind)...)
 	}
 	slices.SortFunc(asked, netip.AddrPort.Compare)
-	return anyAnswers(ctx, slices.Compact(asked))
+	var pingedAgain []netip.AddrPort
+	if insist {
+		pingedAgain = inner.sample(p.talking)
+	}
+	if anyAnswers(ctx, slices.Compact(asked), pingedAgain) {
+		return harm.Replied
+	}
+	p = findPeers(apps) // the question has taken a while
+	if len(inner.sample(p.talking)) > 0 {
+		return harm.Overheard
+	}
+	return harm.Silent
 }
 
 // peers are the other ends of this machine's TCP connections.
 type peers struct {
 	ofApps, ofOthers []netip.AddrPort
-	talking          []netip.AddrPort // they have just sent something, so they need no question
+	talking          []netip.AddrPort // they have just sent something
 }
 
 // tcpSockets returns those of the machine, and those of the apps' containers.

@@ -2,7 +2,11 @@
 
 package cutoff
 
-import "context"
+import (
+	"context"
+
+	"github.com/regent/regent/internal/policy/harm"
+)
 
 // Only Linux freezes processes.
 
@@ -10,4 +14,4 @@ func holdingsOf([]int) holdings { return holdings{} }
 
 func hasOwnAddress([]int) bool { return false }
 
-func anyMachineAnswers(context.Context, []*frozenApp) bool { return false }
+func askMachines(context.Context, []*frozenApp, bool) harm.Answer { return harm.Silent }

@@ -37,7 +37,8 @@ type frozenApp struct {
 
 // Watcher asks its questions once for all frozen apps of a node.
 type Watcher struct {
-	servers Servers
+	servers     Servers
+	askMachines func(ctx context.Context, apps []*frozenApp, insist bool) harm.Answer
 
 	mu   sync.Mutex
 	apps map[*frozenApp]bool
@@ -45,7 +46,9 @@ type Watcher struct {
 }
 
 // New returns a Watcher that does nothing until Watch is called.
-func New(s Servers) *Watcher { return &Watcher{servers: s, apps: map[*frozenApp]bool{}} }
+func New(s Servers) *Watcher {
+	return &Watcher{servers: s, askMachines: askMachines, apps: map[*frozenApp]bool{}}
+}
 
 // HasOwnAddress reports whether a process is in a container that is attached to the LAN, as with macvlan.
 func (*Watcher) HasOwnAddress(pids []int) bool { return hasOwnAddress(pids) }
@@ -95,29 +98,82 @@ func (w *Watcher) frozen() []*frozenApp {
 	return slices.Collect(maps.Keys(w.apps))
 }
 
+// keepAsking asks the machines at a steady pace, and the servers at the same time.
 func (w *Watcher) keepAsking(ctx context.Context) {
-	for step := harm.AskMachines; ctx.Err() == nil; {
+	began := time.Now()
+	var suspicion harm.Suspicion
+	question := serverQuestion{servers: w.servers}
+	defer question.end()
+	for ctx.Err() == nil {
 		again := time.After(harm.MachinesMax)
-		next := step.Next(w.take(ctx, step))
-		if next == step {
-			async.Receive(ctx, again)
+		asked := time.Since(began)
+		suspicion.NoteMachines(w.machinesAnswer(ctx, suspicion.Insists()), asked)
+		if at, ok := question.takeAnswer(); ok {
+			suspicion.Restart(at.Sub(began))
 		}
-		step = next
+		now := time.Since(began)
+		if suspicion.IsCutOff(now) {
+			w.reportCut()
+			suspicion.Restart(now)
+		}
+		if suspicion.AsksServers(now) {
+			question.keepOpen(ctx)
+		} else {
+			question.end()
+		}
+		async.Receive(ctx, again)
 	}
 }
 
-func (w *Watcher) take(ctx context.Context, step harm.Step) (answered bool) {
-	switch step {
-	case harm.AskServers:
-		ctx, cancel := context.WithTimeout(ctx, harm.ServersMax)
-		defer cancel()
-		return w.servers.EnoughAnswer(ctx)
-	case harm.Report:
-		for _, app := range w.frozen() {
-			async.Offer(app.cutOff, struct{}{})
-		}
-		return false
-	default: // no network can pause inside one machine, and a successor there needs the same ports
-		return w.servers.AllOnThisMachine() || anyMachineAnswers(ctx, w.frozen())
+func (w *Watcher) machinesAnswer(ctx context.Context, insist bool) harm.Answer {
+	// No network can pause inside one machine, and a successor there needs the same ports.
+	if w.servers.AllOnThisMachine() {
+		return harm.Replied
 	}
+	return w.askMachines(ctx, w.frozen(), insist)
+}
+
+func (w *Watcher) reportCut() {
+	for _, app := range w.frozen() {
+		async.Offer(app.cutOff, struct{}{})
+	}
+}
+
+// serverQuestion runs one call of EnoughAnswer at a time, in the background.
+type serverQuestion struct {
+	servers  Servers
+	stop     func()         // nil unless a question is open
+	answered chan time.Time // gets the time of the open question's answer
+}
+
+func (q *serverQuestion) keepOpen(ctx context.Context) {
+	if q.stop != nil {
+		return
+	}
+	answered := make(chan time.Time, 1)
+	q.answered = answered
+	q.stop = async.Start(ctx, func(ctx context.Context) {
+		if q.servers.EnoughAnswer(ctx) {
+			answered <- time.Now()
+		}
+	})
+}
+
+// takeAnswer does not wait. An answer ends the question.
+func (q *serverQuestion) takeAnswer() (at time.Time, ok bool) {
+	select {
+	case at = <-q.answered:
+		q.end()
+		return at, true
+	default:
+		return at, false
+	}
+}
+
+func (q *serverQuestion) end() {
+	if q.stop != nil {
+		q.stop()
+	}
+	q.stop = nil
+	q.answered = nil
 }

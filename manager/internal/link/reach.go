@@ -105,6 +105,8 @@ func (c *Connections) logIn(ctx context.Context, server string) (*bus.Conn, erro
 
 // storeAnswers sends a request that a restricted user may send too. A server on the small side of a split answers with an error.
 func (c *Connections) storeAnswers(ctx context.Context, nc *nats.Conn) bool {
+	ctx, cancel := context.WithTimeout(ctx, harm.ServersMax) // or unanswered requests would pile up with their connections
+	defer cancel()
 	msg, err := nc.RequestWithContext(ctx, c.apiPrefix()+".STREAM.INFO.KV_regent_"+c.cluster, nil)
 	if err != nil {
 		return false

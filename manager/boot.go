@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"github.com/regent/regent/bus/cred"
-	"github.com/regent/regent/internal/policy/delivery"
+	"github.com/regent/regent/internal/policy/applying"
 	"github.com/regent/regent/manager/internal/link"
 	"github.com/regent/regent/manager/internal/watchdog"
 )
@@ -34,7 +34,7 @@ type bootStep struct {
 
 // nextBoot is a boot that is only tried.
 type nextBoot struct {
-	delivery.Trial
+	applying.Trial
 	opts Options
 	plan plan
 }
@@ -56,7 +56,7 @@ func (n *Node) bootSteps() []bootStep {
 }
 
 // tryBoot finds out whether this node could boot with c and its present flags. The error is that of checkBoot.
-func (n *Node) tryBoot(ctx context.Context, c *Config) (_ delivery.Trial, err error) {
+func (n *Node) tryBoot(ctx context.Context, c *Config) (_ applying.Trial, err error) {
 	b := &nextBoot{opts: n.given}
 	b.opts.Config = c
 	if b.plan, err = checkBoot(&b.opts); err != nil {
@@ -72,8 +72,8 @@ func (n *Node) tryBoot(ctx context.Context, c *Config) (_ delivery.Trial, err er
 		}
 	}
 	used := n.agent.Config()
-	delivery.CheckSync(&b.Trial, n.Name(), used.Sync, c.Sync, n.agent.Status().Nodes) // the state machine waits for them after the last step
-	delivery.CheckMember(&b.Trial, n.Name(), n.roster.Seated(), n.opts.Config, c)
+	applying.CheckSync(&b.Trial, n.Name(), used.Sync, c.Sync, n.agent.Status().Nodes) // the state machine waits for them after the last step
+	applying.CheckMember(&b.Trial, n.Name(), n.roster.Seated(), n.opts.Config, c)
 	return b.Trial, nil
 }
 

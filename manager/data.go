@@ -7,9 +7,9 @@ import (
 	"slices"
 
 	"github.com/regent/regent/bus/service"
-	"github.com/regent/regent/internal/policy/accept"
 	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/internal/policy/rehearsal"
+	"github.com/regent/regent/internal/policy/requests"
 	"github.com/regent/regent/manager/internal/storage"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
@@ -54,7 +54,7 @@ func (n *Node) acceptData(ctx context.Context, name policy.App) error {
 	a := doc.FindApp(name)
 	if a == nil {
 		return service.Errorf(service.CodeUnknown, "there is no app %q", name)
-	} else if why := accept.WhyNot(a, n.Name()); why != "" {
+	} else if why := requests.WhyNotAccept(a, n.Name()); why != "" {
 		return service.Errorf(service.CodeRefused, "%s", why)
 	}
 	group := rehearsal.Group(a)

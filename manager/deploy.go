@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/bus"
-	"github.com/regent/regent/internal/policy/deploy"
+	"github.com/regent/regent/internal/policy/applying"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
@@ -47,7 +47,7 @@ func (d *deployer) run(ctx context.Context, own func() *Config) {
 			continue
 		}
 		d.permitAgain(ctx)
-		f := deploy.Facts{Self: st.Node, Own: own().Specs, Cluster: st.Specs, Apps: st.Apps}
+		f := applying.Deployment{Self: st.Node, Own: own().Specs, Cluster: st.Specs, Apps: st.Apps}
 		for _, s := range f.Own {
 			if f.IsMisfit(s.App) && f.IsStarted(s.App) {
 				d.withdraw(ctx, s.App)

@@ -8,13 +8,13 @@ import (
 	"time"
 
 	"github.com/regent/regent/bus/service"
-	"github.com/regent/regent/internal/policy/delivery"
-	"github.com/regent/regent/internal/policy/viewer"
+	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/policy/applying"
+	"github.com/regent/regent/internal/policy/requests"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/agent"
 	"github.com/regent/regent/manager/internal/apps"
 	"github.com/regent/regent/manager/internal/keys"
-	"github.com/regent/regent/manager/internal/turns"
 	"github.com/regent/regent/manager/run/applog"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/audit"
@@ -26,7 +26,7 @@ type requestHandler struct {
 	node        *Node
 	logins      *keys.Logins
 	logs        *applog.Logs
-	reads       *turns.Turns
+	reads       *async.Turns
 	examiner    *apps.Examiner
 	isCookieKey func(key string) bool // reports whether a key is derived from the cookie
 	hasLease    func() bool
@@ -90,14 +90,14 @@ func (h requestHandler) do(ctx context.Context, r service.Request, who access.Ca
 	case service.VerbStatus:
 		switch {
 		case r.History != nil:
-			return turns.Do(ctx, h.reads, who.Name, func() (any, error) { return h.node.readOwnHistory(*r.History) })
+			return async.InTurn(ctx, h.reads, who.Name, func() (any, error) { return h.node.readOwnHistory(*r.History) })
 		case r.Examine == service.ExamineMachine:
 			return h.examiner.Examine(), nil
 		case r.Examine == service.ExamineClock:
 			return h.examiner.ReadClock(), nil
 		}
 		if who.Name != access.CookieHolder && !who.Role.Includes(access.Operator) && who.Role != access.Holder {
-			return viewer.WithoutArguments(h.node.reporter.sharedStatus(0)), nil
+			return requests.WithoutArguments(h.node.reporter.sharedStatus(0)), nil
 		}
 		return h.node.reporter.sharedStatus(0), nil
 	case service.VerbTakeover:
@@ -105,7 +105,7 @@ func (h requestHandler) do(ctx context.Context, r service.Request, who access.Ca
 			return h.node.standbys.Serve(ctx, r.App, *r.Rehearse)
 		}
 	case service.VerbLogs:
-		return turns.Do(ctx, h.reads, who.Name, func() (any, error) { return h.logs.Read(ctx, r.App, r.LogQuery) })
+		return async.InTurn(ctx, h.reads, who.Name, func() (any, error) { return h.logs.Read(ctx, r.App, r.LogQuery) })
 	case service.VerbCookie:
 		if r.Use == "" {
 			return h.node.CookieState()
@@ -124,7 +124,7 @@ func (h requestHandler) do(ctx context.Context, r service.Request, who access.Ca
 	case service.VerbReload:
 		return h.node.reloader.Serve(ctx, r.Plan)
 	case service.VerbFile:
-		reply, err := r.AnswerDelivery(h.node.Name(), h.node.cookies.Authority.Get(), func(step delivery.Request) delivery.Answer {
+		reply, err := r.AnswerDelivery(h.node.Name(), h.node.cookies.Authority.Get(), func(step applying.Request) applying.Answer {
 			return h.node.reloader.Receive(ctx, step)
 		})
 		if err != nil {

@@ -1,6 +1,6 @@
 package service
 
-// This file carries the messages of package delivery. On an external NATS, other users of the nodes' account can read and send
+// This file carries the messages of package applying. On an external NATS, other users of the nodes' account can read and send
 // all subjects. So these messages don't rely on the permissions of NATS.
 
 import (
@@ -15,7 +15,7 @@ import (
 	"io"
 
 	"github.com/regent/regent/bus/cred"
-	"github.com/regent/regent/internal/policy/delivery"
+	"github.com/regent/regent/internal/policy/applying"
 	"github.com/regent/regent/policy/node"
 )
 
@@ -31,7 +31,7 @@ func answerPurpose(request []byte) string {
 }
 
 // Deliver sends one step to a node. It needs the cluster's own account. The code is CodeForbidden if the node does not accept the cookie.
-func (c Client) Deliver(ctx context.Context, n node.Name, cookie *cred.Authority, r delivery.Request) (a delivery.Answer, _ error) {
+func (c Client) Deliver(ctx context.Context, n node.Name, cookie *cred.Authority, r applying.Request) (a applying.Answer, _ error) {
 	sealed := cookie.Seal(requestPurpose(n), pack(r, r.File))
 	if size, room := len(sealed)*4/3+512, min(requestMax, int(c.Conn.MaxPayload())); size > room { // base64, and the headers
 		return a, Errorf(CodeTooLarge, "the compressed file needs %d bytes, and a request has room for %d", size, room)
@@ -49,12 +49,12 @@ func (c Client) Deliver(ctx context.Context, n node.Name, cookie *cred.Authority
 }
 
 // AnswerDelivery is the other end of Deliver, on node n. It calls answer() only for somebody with a cookie that the node accepts.
-func (r Request) AnswerDelivery(n node.Name, cookies *cred.Authority, answer func(delivery.Request) delivery.Answer) (reply any, err error) {
+func (r Request) AnswerDelivery(n node.Name, cookies *cred.Authority, answer func(applying.Request) applying.Answer) (reply any, err error) {
 	packed, by := cookies.Open(requestPurpose(n), r.Sealed)
 	if by == nil {
 		return nil, Errorf(CodeForbidden, "the request is not sealed with this node's cookie")
 	}
-	var step delivery.Request
+	var step applying.Request
 	if step.File, err = unpack(packed, &step); err != nil {
 		return nil, Errorf(CodeBadRequest, "the sealed request is malformed")
 	}

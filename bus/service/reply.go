@@ -16,7 +16,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/micro"
 
-	"github.com/regent/regent/internal/policy/delivery"
+	"github.com/regent/regent/internal/policy/applying"
 	"github.com/regent/regent/internal/policy/fault"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/config"
@@ -45,7 +45,7 @@ type ReloadReply struct {
 	Files *config.Survey `json:"files,omitempty"` // only with a new plan; an older node leaves it out
 
 	// Boot says what would keep the node from booting with its files. Only Details has the real causes. nil: no boot was tried.
-	Boot   *delivery.Trial `json:"boot,omitempty"`
+	Boot   *applying.Trial `json:"boot,omitempty"`
 	Edited string          `json:"edited,omitempty"` // this file of the node differs from its copy of the last applied one
 }
 

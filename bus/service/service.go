@@ -22,7 +22,7 @@ import (
 	"github.com/nats-io/nats.go/micro"
 
 	"github.com/regent/regent/bus"
-	"github.com/regent/regent/internal/policy/loginrate"
+	"github.com/regent/regent/internal/policy/requests"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/node"
@@ -248,12 +248,12 @@ func (s *Service) receiveFromLogin(verb string, m *nats.Msg) {
 }
 
 func (s *Service) limitRate(q quota) error {
-	limit := loginrate.Commands
+	limit := requests.CommandRate
 	switch q.verb {
 	case VerbRecord: // only people with the cookie can send this verb; a limit would leave commands out of the history
 		return nil
 	case VerbStatus, VerbLogs:
-		limit = loginrate.Status
+		limit = requests.StatusRate
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

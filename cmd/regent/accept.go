@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/regent/regent/bus/service"
-	"github.com/regent/regent/internal/policy/accept"
-	"github.com/regent/regent/internal/policy/phrase"
+	"github.com/regent/regent/internal/policy/requests"
+	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -57,8 +57,8 @@ func (c *client) accept(ctx context.Context, r service.Request, on node.Name, ye
 	switch {
 	case !doc.Quorum.OK:
 		return &ExitError{Code: exitNoCluster, What: "accept", Err: errors.New(doc.Quorum.Problem())}
-	case accept.WhyNot(a, on) != "":
-		return cmp.Or(checkNodesExist(doc, []node.Name{on}), error(failure("accept", "%s", accept.WhyNot(a, on))))
+	case requests.WhyNotAccept(a, on) != "":
+		return cmp.Or(checkNodesExist(doc, []node.Name{on}), error(failure("accept", "%s", requests.WhyNotAccept(a, on))))
 	case !doc.FindNode(on).State.Alive():
 		return failure("accept", "%s is not up", on).withHint("start regent there")
 	}
@@ -93,14 +93,14 @@ func lossText(doc *status.Document, a *status.App, on node.Name) (text string) {
 		db := member.Candidate(on).Copy.Database.Kind
 		inGroup := member.Name == a.Name || slices.Contains(a.Together, member.Name)
 		if inGroup && db != "" && c.Incomplete {
-			text += oneLine(fmt.Sprintf("%s: %s", member.Name, phrase.MayNotOpen(db))) + ".\n"
+			text += oneLine(fmt.Sprintf("%s: %s", member.Name, trouble.MayNotOpen(db))) + ".\n"
 		}
 	}
 	lost := "Whatever the app has written that is not in this data"
 	if c.Lag() > 0 {
-		lost += fmt.Sprintf(" (it is %s)", phrase.Behind(c.Lag()))
+		lost += fmt.Sprintf(" (it is %s)", trouble.Behind(c.Lag()))
 	}
-	if doc.Copier(a) == phrase.ByRegent {
+	if doc.Copier(a) == trouble.ByRegent {
 		return text + fmt.Sprintf("%s would start on the data that %s has. %s will be missing.\nThe other nodes then get a copy of this data, and set aside the files that it would destroy.\n", a.Name, on, lost)
 	}
 	return text + fmt.Sprintf("%s would start on the data that %s has. %s will be lost\nas soon as the other copies are overwritten. If another machine has newer data, save that first.\n", a.Name, on, lost)

@@ -13,7 +13,7 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/service"
-	"github.com/regent/regent/internal/policy/delivery"
+	"github.com/regent/regent/internal/policy/applying"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/config"
@@ -89,7 +89,7 @@ of an app need a restart of the nodes. Exit code 2: a file has an error.`,
 	}
 	cmd.Flags().BoolVarP(&f.yes, "yes", "y", false, "don't ask")
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "only show what would happen")
-	cmd.Flags().BoolVar(&f.allowUntried, delivery.UntriedFlag, false, "install FILE although a planned change can't be tried yet, such as a future address")
+	cmd.Flags().BoolVar(&f.allowUntried, applying.UntriedFlag, false, "install FILE although a planned change can't be tried yet, such as a future address")
 	cmd.Flags().Bool("json", false, "print JSON that says whether anything has changed; all other text goes to standard error")
 	f.bind(cmd)
 	return cmd

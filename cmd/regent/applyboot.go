@@ -10,7 +10,7 @@ import (
 
 	"github.com/regent/regent/cmd/regent/doctor"
 	"github.com/regent/regent/cmd/regent/nodefile"
-	"github.com/regent/regent/internal/policy/delivery"
+	"github.com/regent/regent/internal/policy/applying"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
@@ -19,7 +19,7 @@ import (
 
 // untried returns, for each node, what it could not try. An address of a voter that only waits for that voter's restart counts as tried.
 func untried(checks []checkedNode) [][]string {
-	var coming []delivery.Listener
+	var coming []applying.Listener
 	for _, n := range checks {
 		if n.Boot != nil {
 			coming = append(coming, n.Boot.Listeners...)
@@ -29,7 +29,7 @@ func untried(checks []checkedNode) [][]string {
 	for i, n := range checks {
 		if n.Boot != nil {
 			causes[i] = n.Boot.Causes(true, coming)
-		} else if keys := delivery.UntriedByOlder(n.Changes); len(keys) > 0 {
+		} else if keys := applying.UntriedByOlder(n.Changes); len(keys) > 0 {
 			causes[i] = []string{"an older regent can't try a change of " + strings.Join(keys, ", ")}
 		}
 	}
@@ -43,7 +43,7 @@ func refuseUntried(checks []checkedNode) error {
 	for i, causes := range untried(checks) {
 		if len(causes) > 0 {
 			err := failure("apply on "+string(checks[i].name), "the next boot may fail: %s", strings.Join(causes, "; ")).
-				withHint("fix the file. If the change is planned and can't be tried yet, add --" + delivery.UntriedFlag)
+				withHint("fix the file. If the change is planned and can't be tried yet, add --" + applying.UntriedFlag)
 			nodes, errs = append(nodes, checks[i].name), append(errs, err)
 		}
 	}
@@ -72,7 +72,7 @@ func refuseUnbootable(reloads []nodePlan) error {
 func bootDoubts(reloads []nodePlan) (notes []string) {
 	var checks []checkedNode
 	for _, p := range reloads {
-		checks = append(checks, checkedNode{name: p.node, Answer: delivery.Answer{Boot: p.Boot}})
+		checks = append(checks, checkedNode{name: p.node, Answer: applying.Answer{Boot: p.Boot}})
 	}
 	for i, causes := range untried(checks) {
 		if len(causes) > 0 {
@@ -84,7 +84,7 @@ func bootDoubts(reloads []nodePlan) (notes []string) {
 
 // badFileStays tells the user that a refusal has not undone an edit in place.
 func badFileStays(n node.Name, path string) error {
-	restore := "sudo cp " + doctor.ShellWord(path+delivery.AppliedSuffix) + " " + doctor.ShellWord(path)
+	restore := "sudo cp " + doctor.ShellWord(path+applying.AppliedSuffix) + " " + doctor.ShellWord(path)
 	return failure("apply on "+string(n), "%s is the refused file, and the node would use it at its next boot. To restore the last applied file, run on %s: %s", path, n.Host(), restore)
 }
 
@@ -107,7 +107,7 @@ func (k *courier) withWayBack(refusal error, checks []checkedNode) error {
 	}
 	errs := []error{refusal}
 	for _, n := range checks {
-		if path := delivery.BadEdit(n.Answer, k.file); path != "" {
+		if path := applying.BadEdit(n.Answer, k.file); path != "" {
 			errs = append(errs, badFileStays(n.name, path))
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/policy/delivery"
+	"github.com/regent/regent/internal/policy/applying"
 	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/policy/config"
 )
@@ -15,7 +15,7 @@ import (
 func (s *story) allHadBefore(text string) {
 	s.t.Helper()
 	for name, n := range s.Nodes {
-		if got := s.read(n.File + delivery.BackupSuffix); got != text {
+		if got := s.read(n.File + applying.BackupSuffix); got != text {
 			s.t.Fatalf("the backup of %s has:\n%s\nwant:\n%s", name, got, text)
 		}
 	}
@@ -47,7 +47,7 @@ func TestBackupIsTheFileThatWasAppliedBefore(t *testing.T) {
 		restart()
 		s.allHadBefore(version("2"))
 
-		s.does("apply --yes "+own+delivery.BackupSuffix, 0)
+		s.does("apply --yes "+own+applying.BackupSuffix, 0)
 		s.allHave(version("2"))
 		s.allHadBefore(version("3"))
 
@@ -60,7 +60,7 @@ func TestBackupIsTheFileThatWasAppliedBefore(t *testing.T) {
 		s.write(own, version("forgotten"))
 		s.does("apply --yes "+s.write(own+".new", version("5")), 0, "an edit that nobody has applied")
 		s.allHadBefore(version("4"))
-		if got := s.read(own + delivery.EditedSuffix); got != version("forgotten") {
+		if got := s.read(own + applying.EditedSuffix); got != version("forgotten") {
 			s.t.Errorf("the edit is lost: %s", got)
 		}
 
@@ -76,11 +76,11 @@ func TestUntriedChangeNeedsTheFlag(t *testing.T) {
 		s.does("apply --dry-run "+file, 1, "n4@h", "--allow-untried")
 		s.does("apply --yes --json "+file, 1, "--allow-untried", "nothing was changed", `"changed":false`)
 		s.does("apply --yes --allow-untried "+s.drafts("apps:", "watchdog: /no/such/device\napps:"), 2, "a watchdog needs")
-		if a := s.delivers("n1@h", delivery.Request{Step: delivery.Check, File: []byte(s.read(file))}); len(a.Errors) == 0 {
+		if a := s.delivers("n1@h", applying.Request{Step: applying.Check, File: []byte(s.read(file))}); len(a.Errors) == 0 {
 			s.t.Errorf("a command of version 0.4.0 would install the file: %+v", a)
 		}
 		s.allHave(old)
-		if _, err := os.Stat(s.Nodes["n1@h"].File + delivery.BackupSuffix); err == nil {
+		if _, err := os.Stat(s.Nodes["n1@h"].File + applying.BackupSuffix); err == nil {
 			s.t.Error("a refused file has made a backup")
 		}
 		s.does("apply --yes --json --allow-untried "+file, 0, `"warnings":["the next boot may fail: sync.mandatory has n4@h`)
@@ -103,7 +103,7 @@ func TestApplyPrintsWarningsOnceAndALineForEachStep(t *testing.T) {
 
 func TestOlderNodeNeedsTheFlagOnlyForKeysThatItCanNotTry(t *testing.T) {
 	older := func(key string, effect config.Effect) []checkedNode {
-		return []checkedNode{{name: "n1@h", Answer: delivery.Answer{Changes: []config.Change{{Key: key, Effect: effect}}}}}
+		return []checkedNode{{name: "n1@h", Answer: applying.Answer{Changes: []config.Change{{Key: key, Effect: effect}}}}}
 	}
 	for _, key := range []string{"hosts", "apps.web.command"} {
 		if err := refuseUntried(older(key, config.Changed)); err != nil {
@@ -123,7 +123,7 @@ func TestRefusedEditInPlaceNamesTheWayBack(t *testing.T) {
 		own := s.Nodes["n1@h"].File
 		good := s.read(own) + "# applied\n"
 		s.does("apply --yes "+s.write(own+".new", good), 0)
-		restore := "sudo cp " + own + delivery.AppliedSuffix + " " + own
+		restore := "sudo cp " + own + applying.AppliedSuffix + " " + own
 		const unbootable = "watchdog: /no/such/device\n"
 
 		if out := s.does("apply --yes "+s.write(own+".new", good+unbootable), 2); strings.Contains(out, "sudo cp") {
@@ -134,7 +134,7 @@ func TestRefusedEditInPlaceNamesTheWayBack(t *testing.T) {
 		s.does("apply --yes "+s.write(own, good+"lease: [\n"), 1, "at its next boot", restore)
 		s.does("apply --yes", 2, "at its next boot", restore)
 
-		s.write(own, s.read(own+delivery.AppliedSuffix))
+		s.write(own, s.read(own+applying.AppliedSuffix))
 		s.does("apply --yes", 0, "nothing to apply")
 		s.allHave(good)
 	})

@@ -1,6 +1,6 @@
 package main
 
-// This file is the part of "regent apply FILE" that gives the file to the nodes. Package delivery has the rules.
+// This file is the part of "regent apply FILE" that gives the file to the nodes. Package applying has the rules.
 
 import (
 	"bytes"
@@ -19,8 +19,8 @@ import (
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/cmd/regent/doctor"
 	"github.com/regent/regent/internal/async"
-	"github.com/regent/regent/internal/policy/delivery"
-	"github.com/regent/regent/internal/policy/phrase"
+	"github.com/regent/regent/internal/policy/applying"
+	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
@@ -82,7 +82,7 @@ type proposal struct {
 }
 
 type checkedNode struct {
-	delivery.Answer
+	applying.Answer
 	name node.Name
 	err  error
 }
@@ -121,7 +121,7 @@ func (f *applyFlags) deliverAndApply(ctx context.Context, c *client, k *courier)
 	}
 	err = f.applyInstalled(ctx, c, p.Plan)
 	if err != nil && len(p.replaced) > 0 {
-		warnf(f.command, "the nodes keep the new file. To go back, run on %s: regent apply %s", p.replaced[0].name.Host(), doctor.ShellWord(p.replaced[0].Path+delivery.BackupSuffix))
+		warnf(f.command, "the nodes keep the new file. To go back, run on %s: regent apply %s", p.replaced[0].name.Host(), doctor.ShellWord(p.replaced[0].Path+applying.BackupSuffix))
 	}
 	return err
 }
@@ -129,7 +129,7 @@ func (f *applyFlags) deliverAndApply(ctx context.Context, c *client, k *courier)
 // propose lets the nodes check the file, and makes the plan.
 func (f *applyFlags) propose(ctx context.Context, c *client, k *courier, nodes []node.Name, show bool) (p proposal, _ error) {
 	checks := async.Map(nodes, func(n node.Name) checkedNode {
-		a, err := k.send(ctx, n, delivery.Request{Step: delivery.Check, Judges: true, File: k.file})
+		a, err := k.send(ctx, n, applying.Request{Step: applying.Check, Judges: true, File: k.file})
 		return checkedNode{a, n, err}
 	})
 	if err := k.refusals(checks); err != nil {
@@ -153,7 +153,7 @@ func (f *applyFlags) propose(ctx context.Context, c *client, k *courier, nodes [
 		}
 		reload.Cookie = n.Cookie
 		reloads = append(reloads, reload)
-		if delivery.Lacks(n.Answer, k.file) {
+		if applying.Lacks(n.Answer, k.file) {
 			p.replaced, replaced = append(p.replaced, n), append(replaced, n.name)
 		}
 		if n.Closes {
@@ -178,7 +178,7 @@ func (f *applyFlags) propose(ctx context.Context, c *client, k *courier, nodes [
 	}
 	for _, n := range absentNodes(doc) {
 		if doc.FindNode(n).Name != "" { // the plan's own note is for files that were copied by hand
-			shown.Notes = slices.DeleteFunc(slices.Clone(shown.Notes), func(note string) bool { return note == phrase.NotCompared(n) })
+			shown.Notes = slices.DeleteFunc(slices.Clone(shown.Notes), func(note string) bool { return note == trouble.NotCompared(n) })
 			shown.Notes = append(shown.Notes, fmt.Sprintf("%s does not answer, so it keeps its old file. When the node is back, run this command again", n))
 		}
 	}
@@ -237,10 +237,10 @@ func changedNothing(err error) error {
 var errHeld = errors.New("another regent apply has taken the node over")
 
 // send does one step at a node, with a new ticket. A refusal is an error.
-func (k *courier) send(ctx context.Context, n node.Name, r delivery.Request) (a delivery.Answer, err error) {
+func (k *courier) send(ctx context.Context, n node.Name, r applying.Request) (a applying.Answer, err error) {
 	for _, cookie := range k.cookies {
 		greeting, cancel := context.WithTimeoutCause(ctx, reachMax, service.ErrNoNode) // an older node may ignore the verb
-		a, err = k.svc.Deliver(greeting, n, cookie, delivery.Request{Step: delivery.Greet})
+		a, err = k.svc.Deliver(greeting, n, cookie, applying.Request{Step: applying.Greet})
 		if cancel(); err == nil {
 			r.Ticket, r.Command = a.Ticket, k.id
 			a, err = k.svc.Deliver(ctx, n, cookie, r)
@@ -277,27 +277,27 @@ func (k *courier) hold(ctx context.Context, nodes []node.Name) (release func(), 
 			return release, changedNothing(err)
 		}
 		renewing.Go(func() {
-			for bus.Sleep(held, delivery.HoldFor/5) {
-				if _, err := k.send(held, n, delivery.Request{Step: delivery.Hold}); errors.Is(err, errHeld) {
+			for bus.Sleep(held, applying.HoldFor/5) {
+				if _, err := k.send(held, n, applying.Request{Step: applying.Hold}); errors.Is(err, errHeld) {
 					return // the node refuses the next step
 				}
 			}
 			last, cancel := context.WithTimeout(context.WithoutCancel(ctx), service.AskMax)
 			defer cancel()
-			_, _ = k.send(last, n, delivery.Request{Step: delivery.Release}) // otherwise the hold expires
+			_, _ = k.send(last, n, applying.Request{Step: applying.Release}) // otherwise the hold expires
 		})
 	}
 	return release, nil
 }
 
 func (k *courier) awaitTurn(ctx context.Context, n node.Name) error {
-	_, err := k.send(ctx, n, delivery.Request{Step: delivery.Hold})
+	_, err := k.send(ctx, n, applying.Request{Step: applying.Hold})
 	defer waitsFor(ctx, step{text: "the end of another regent apply"})()
 	for errors.Is(err, errHeld) {
 		if !bus.Sleep(ctx, time.Second) {
 			return failure("apply", "another regent apply is under way: %w", context.Cause(ctx))
 		}
-		_, err = k.send(ctx, n, delivery.Request{Step: delivery.Hold})
+		_, err = k.send(ctx, n, applying.Request{Step: applying.Hold})
 	}
 	return err
 }
@@ -307,19 +307,19 @@ func (k *courier) install(ctx context.Context, nodes []checkedNode, result *appl
 	if ctx.Err() != nil {
 		return changedNothing(failure("apply", "%w", context.Cause(ctx)))
 	}
-	do := func(n checkedNode, step delivery.Step) error {
+	do := func(n checkedNode, step applying.Step) error {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), service.QuorumMax)
 		defer cancel()
-		_, err := k.send(ctx, n.name, delivery.Request{Step: step, Base: n.Present, File: k.file})
+		_, err := k.send(ctx, n.name, applying.Request{Step: step, Base: n.Present, File: k.file})
 		return err
 	}
 	for i, n := range nodes { // one after the other, because the nodes of one machine may share a file
-		err := do(n, delivery.Install)
+		err := do(n, applying.Install)
 		if err == nil {
 			continue
 		}
 		for _, n := range nodes[:i+1] {
-			if err := do(n, delivery.Undo); err != nil {
+			if err := do(n, applying.Undo); err != nil {
 				result.Changed = true
 				warnf(k.command, "%s may have the new file. To give all nodes the same file, run the command again", n.name)
 			}
@@ -331,9 +331,9 @@ func (k *courier) install(ctx context.Context, nodes []checkedNode, result *appl
 	}
 	for _, n := range nodes {
 		result.Changed, result.Installed = true, append(result.Installed, n.name)
-		_ = printf(k.command, "%s has the new file; the old one is %s%s\n", n.name, oneLine(n.Path), delivery.BackupSuffix)
-		if n.Applied != "" && n.Present != n.Applied && n.Present != delivery.Sum(k.file) {
-			warnf(k.command, "the file of %s had an edit that nobody has applied. It is now %s%s", n.name, oneLine(n.Path), delivery.EditedSuffix)
+		_ = printf(k.command, "%s has the new file; the old one is %s%s\n", n.name, oneLine(n.Path), applying.BackupSuffix)
+		if n.Applied != "" && n.Present != n.Applied && n.Present != applying.Sum(k.file) {
+			warnf(k.command, "the file of %s had an edit that nobody has applied. It is now %s%s", n.name, oneLine(n.Path), applying.EditedSuffix)
 		}
 	}
 	return nil

@@ -16,7 +16,7 @@ import (
 
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/service"
-	"github.com/regent/regent/internal/policy/delivery"
+	"github.com/regent/regent/internal/policy/applying"
 	"github.com/regent/regent/internal/testkit/output"
 	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/internal/testkit/testcookie"
@@ -59,12 +59,12 @@ func (s *story) allHave(text string) {
 }
 
 // delivers does a step by hand, as a command that is killed afterwards.
-func (s *story) delivers(n node.Name, r delivery.Request) delivery.Answer {
+func (s *story) delivers(n node.Name, r applying.Request) applying.Answer {
 	s.t.Helper()
 	cookie, _ := cred.NewCookie(testcookie.Of("nodes"), false)
 	keys, _ := cred.Derive(cookie, defaultCluster)
 	c := service.Client{Conn: s.Server.Link().Connect(s.t), Cluster: defaultCluster}
-	greeting, noTicket := c.Deliver(s.t.Context(), n, keys, delivery.Request{Step: delivery.Greet})
+	greeting, noTicket := c.Deliver(s.t.Context(), n, keys, applying.Request{Step: applying.Greet})
 	r.Ticket, r.Command = greeting.Ticket, "by hand"
 	a, err := c.Deliver(s.t.Context(), n, keys, r)
 	if err := cmp.Or(noTicket, err); err != nil {
@@ -91,7 +91,7 @@ func TestApplyInstallsAFileEverywhere(t *testing.T) {
 		s.does("events", 0, "installed a new configuration file")
 		s.does("apply --yes --json "+file, 0, `"changed":false,"differed":false`)
 
-		s.does("apply --yes "+s.Nodes["n2@h"].File+delivery.BackupSuffix, 0)
+		s.does("apply --yes "+s.Nodes["n2@h"].File+applying.BackupSuffix, 0)
 		s.allHave(old)
 	})
 }
@@ -118,7 +118,7 @@ func TestNodeThatReturnsWhileTheCommandWaitsGetsTheFile(t *testing.T) {
 		s.Nodes["n3@h"].Stop()
 		time.Sleep(10 * time.Second)
 		file := s.drafts("remote_apply: true", "") // no plan compares this key
-		s.delivers("n1@h", delivery.Request{Step: delivery.Hold})
+		s.delivers("n1@h", applying.Request{Step: applying.Hold})
 		var out output.Buffer
 		code := make(chan int)
 		go func() {
@@ -139,16 +139,16 @@ func TestSecondCommandWaitsAndFinishesTheWorkOfAKilledOne(t *testing.T) {
 		last := s.read(s.Nodes["n1@h"].File)
 		// A command is killed after the first node. Its file even drops the key.
 		file := s.drafts("remote_apply: true", "")
-		s.delivers("n1@h", delivery.Request{Step: delivery.Hold})
-		s.delivers("n1@h", delivery.Request{Step: delivery.Install, File: []byte(s.read(file)), Base: delivery.Sum([]byte(last))})
+		s.delivers("n1@h", applying.Request{Step: applying.Hold})
+		s.delivers("n1@h", applying.Request{Step: applying.Install, File: []byte(s.read(file)), Base: applying.Sum([]byte(last))})
 		s.does("apply --yes --timeout 5s "+file, 1, "another regent apply is under way")
 		s.does("apply --yes --json "+file, 0, `"installed":["n2@h","n3@h"]`, "will accept no further file")
 		s.allHave(s.read(file))
-		if a := s.delivers("n1@h", delivery.Request{Step: delivery.Undo}); !a.Busy {
+		if a := s.delivers("n1@h", applying.Request{Step: applying.Undo}); !a.Busy {
 			s.t.Errorf("the first command could go on: %+v", a)
 		}
-		s.delivers("n1@h", delivery.Request{Step: delivery.Hold})
-		if a := s.delivers("n1@h", delivery.Request{Step: delivery.Undo, File: []byte(s.read(file))}); a.Refusal == "" {
+		s.delivers("n1@h", applying.Request{Step: applying.Hold})
+		if a := s.delivers("n1@h", applying.Request{Step: applying.Undo, File: []byte(s.read(file))}); a.Refusal == "" {
 			s.t.Errorf("the first command could undo the work of the second: %+v", a)
 		}
 		s.allHave(s.read(file))
@@ -170,7 +170,7 @@ func TestLateRefusalPutsTheOldFilesBack(t *testing.T) {
 	scope.Slow(t)
 	tell(t, remoteWeb, func(s *story) {
 		last, old, file := s.Nodes["n3@h"].File, s.read(s.Nodes["n3@h"].File), s.drafts("nodes: all", "nodes: [n2@h]")
-		backup := s.write(s.Nodes["n1@h"].File+delivery.BackupSuffix, "older")
+		backup := s.write(s.Nodes["n1@h"].File+applying.BackupSuffix, "older")
 		s.watches(func(*nats.Msg) {
 			if s.read(s.Nodes["n1@h"].File) != old && s.read(last) == old {
 				s.write(last, old+"# by hand\n")
@@ -195,13 +195,13 @@ func TestApplyNeedsTheKeyAndTheCookie(t *testing.T) {
 		s.write(s.Nodes["n2@h"].File, strings.Replace(old, "remote_apply: true", "", 1))
 		s.does("apply --yes "+file, 1, "apply on n2@h: the present file lacks remote_apply: true")
 		pending := s.write(s.Nodes["n3@h"].File, strings.NewReplacer("remote_apply: true", "", "nodes: all", "nodes: all, env: {A: sesame}").Replace(old))
-		if a := s.delivers("n3@h", delivery.Request{Step: delivery.Check, File: []byte(s.read(pending))}); len(a.Changes) != 1 || a.Changes[0].Detail != "" {
+		if a := s.delivers("n3@h", applying.Request{Step: applying.Check, File: []byte(s.read(pending))}); len(a.Changes) != 1 || a.Changes[0].Detail != "" {
 			s.t.Errorf("a node without the key tells its values: %+v", a.Changes)
 		}
 		s.write(pending, old)
-		s.delivers("n2@h", delivery.Request{Step: delivery.Hold})
+		s.delivers("n2@h", applying.Request{Step: applying.Hold})
 		present := s.read(s.Nodes["n2@h"].File)
-		if a := s.delivers("n2@h", delivery.Request{Step: delivery.Install, File: []byte(old), Base: delivery.Sum([]byte(present))}); a.Refusal == "" || s.read(s.Nodes["n2@h"].File) != present {
+		if a := s.delivers("n2@h", applying.Request{Step: applying.Install, File: []byte(old), Base: applying.Sum([]byte(present))}); a.Refusal == "" || s.read(s.Nodes["n2@h"].File) != present {
 			s.t.Errorf("a step without the check was accepted: %+v", a)
 		}
 		s.write(s.Nodes["n2@h"].File, old)

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/bus"
-	"github.com/regent/regent/internal/policy/loginrate"
+	"github.com/regent/regent/internal/policy/requests"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/rollout"
 )
@@ -82,8 +82,8 @@ type loginPace struct {
 // delay returns how long the next command must wait.
 func (p loginPace) delay() time.Duration {
 	const window = 1050 * time.Millisecond // some commands travel longer than others
-	if !p.limited || len(p.sent) < loginrate.Commands {
+	if !p.limited || len(p.sent) < requests.CommandRate {
 		return 0
 	}
-	return window - time.Since(p.sent[len(p.sent)-loginrate.Commands])
+	return window - time.Since(p.sent[len(p.sent)-requests.CommandRate])
 }

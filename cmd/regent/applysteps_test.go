@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/regent/regent/bus/service"
-	"github.com/regent/regent/internal/policy/loginrate"
+	"github.com/regent/regent/internal/policy/requests"
 	"github.com/regent/regent/internal/testkit/bubble"
 	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/internal/testkit/virtual/nodes"
@@ -170,7 +170,7 @@ func TestBatchOfALogin(t *testing.T) {
 				}
 				commands := map[string]int{}
 				for _, second := range seconds.take() {
-					if commands[second]++; commands[second] > loginrate.Commands {
+					if commands[second]++; commands[second] > requests.CommandRate {
 						t.Fatalf("a node would refuse command %d of one second", commands[second])
 					}
 				}

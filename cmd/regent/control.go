@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/regent/regent/bus/service"
-	"github.com/regent/regent/internal/policy/phrase"
+	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/node"
@@ -78,7 +78,7 @@ func lagText(before *status.App, n node.Name) string {
 		for _, c := range before.Candidates {
 			catchesUp := before.DataOn != "" && !c.Incomplete // the move has copied the rest
 			if c.Node == n && c.Lag() > 0 && !catchesUp {
-				return ", whose data was " + phrase.Behind(c.Lag())
+				return ", whose data was " + trouble.Behind(c.Lag())
 			}
 		}
 	}

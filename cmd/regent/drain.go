@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/regent/regent/bus/service"
-	"github.com/regent/regent/internal/policy/phrase"
+	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/machine"
@@ -85,7 +85,7 @@ func printDrainPlan(cmd *cobra.Command, doc *status.Document, r service.Request)
 	if err == nil && cause != "" {
 		err = failure("drain", "the drain would be refused").withHint(fmt.Sprintf("to see why, run: regent why %s. To stop such apps, add --force", cause))
 	} else if staying := staysWithData(doc, r.Node); err == nil && !r.Force && !r.LoseData && staying != nil {
-		err = failure("drain", "some apps would stay").withHint(phrase.MoveWithoutLoss(doc.Copier(staying)) + ". To accept the loss, add --lose-data")
+		err = failure("drain", "some apps would stay").withHint(trouble.MoveWithoutLoss(doc.Copier(staying)) + ". To accept the loss, add --lose-data")
 	}
 	return err
 }

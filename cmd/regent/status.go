@@ -11,7 +11,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/regent/regent/internal/policy/phrase"
 	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
@@ -312,7 +311,7 @@ func appTable(d *status.Document, colours palette) string {
 			fmt.Fprintf(&notes, "%s: %s\n", a.Name, line)
 		}
 		for _, c := range a.Candidates {
-			if c.LagWords() != "" && d.Copier(&a) == phrase.ByUser && a.ShouldRun() && (a.Together == nil || a.Together[0] == a.Name) {
+			if c.LagWords() != "" && d.Copier(&a) == trouble.ByUser && a.ShouldRun() && (a.Together == nil || a.Together[0] == a.Name) {
 				fmt.Fprintf(&notes, "%s: the data on %s is %s\n", a.Name, c.Node, c.LagWords())
 			}
 		}

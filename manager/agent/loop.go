@@ -12,8 +12,8 @@ import (
 
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/policy/appdata"
+	"github.com/regent/regent/internal/policy/applying"
 	"github.com/regent/regent/internal/policy/fault"
-	"github.com/regent/regent/internal/policy/filechange"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
@@ -356,7 +356,7 @@ func (l *loop) startApp(a machine.StartApp) {
 		l.Post(machine.StartFailed{Run: a.Run, Reason: "it has a schedule in this node's files, but not in the cluster. Give it the key nodes, and run: regent apply"})
 		return
 	}
-	if filechange.LosesOrder(l.files, a.App, a.Together) {
+	if applying.LosesOrder(l.files, a.App, a.Together) {
 		l.Post(machine.StartFailed{Run: a.Run, Reason: "its group (with) in this node's files differs from the cluster's. Give all nodes the same file, and run: regent apply"})
 		return
 	}

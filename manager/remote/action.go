@@ -10,7 +10,7 @@ import (
 
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/internal/async"
-	"github.com/regent/regent/internal/policy/phrase"
+	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -32,7 +32,7 @@ func (c Client) Confirm(ctx context.Context, a status.Action, seal string) (stat
 	case Seal(p) != seal:
 		return p, ErrChanged
 	case p.LosesData && !a.LoseData:
-		return p, fmt.Errorf("nothing was done, because you have not accepted the loss of data. %s", phrase.ToMoveData(doc.Copier(doc.FindApp(a.App)), a.App, a.Node))
+		return p, fmt.Errorf("nothing was done, because you have not accepted the loss of data. %s", trouble.ToMoveData(doc.Copier(doc.FindApp(a.App)), a.App, a.Node))
 	default:
 		return p, request(a, "").CheckOrder()
 	}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/internal/async"
-	"github.com/regent/regent/internal/policy/viewer"
+	"github.com/regent/regent/internal/policy/requests"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -95,7 +95,7 @@ func (w *Watcher) ask(ctx context.Context, p Picture) {
 	}
 	doc, err := w.Status(ctx, preferred)
 	if err == nil {
-		doc = new(viewer.WithoutArguments(*doc)) // viewers may share this picture
+		doc = new(requests.WithoutArguments(*doc)) // viewers may share this picture
 	}
 	switch {
 	case err != nil:

@@ -3,7 +3,7 @@ package machine
 import (
 	"slices"
 
-	"github.com/regent/regent/internal/policy/phrase"
+	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
@@ -101,7 +101,7 @@ func (m *Machine) obstacle(a *app) (status.Standing, string) {
 	case m.leavesToNewerSettings(a):
 		return status.StandingOutdated, ""
 	case a.fitness.IsUntried(): // failures come last: they are ignored on a retry, and must not hide other reasons
-		return status.StandingFailed, phrase.Untried + a.fitness.WhyFailed()
+		return status.StandingFailed, trouble.Untried + a.fitness.WhyFailed()
 	case a.fitness.Failed():
 		return status.StandingFailed, a.fitness.WhyFailed()
 	}
@@ -119,7 +119,7 @@ func (a *app) furtherLacks(first status.Standing) (text string) {
 		text += ". It also fails the check eligible: " + a.fitness.CheckError()
 	}
 	if isLack(first) && a.fitness.IsUntried() {
-		text += ". Also, " + phrase.Untried + a.fitness.WhyFailed()
+		text += ". Also, " + trouble.Untried + a.fitness.WhyFailed()
 	}
 	return text
 }

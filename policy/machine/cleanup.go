@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/regent/regent/internal/policy/fault"
-	"github.com/regent/regent/internal/policy/phrase"
+	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/internal/fitness"
@@ -188,7 +188,7 @@ func (a *app) refuseByNote() *Refusal {
 	note, effect := a.rec.Unclean, " may have left something behind: "
 	switch a.block() {
 	case fault.UnmountBlocks:
-		effect = phrase.MayStillBeMounted
+		effect = trouble.MayStillBeMounted
 	case fault.CleanupBlocks:
 		effect = status.StartsNowhere
 	}

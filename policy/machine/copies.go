@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/policy/appdata"
-	"github.com/regent/regent/internal/policy/phrase"
+	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
@@ -38,11 +38,11 @@ func (m *Machine) keepingOf(a *app) keeping {
 
 func (a *app) isKept() bool { return a.HasData && a.data.Copy.Every > 0 }
 
-func (k keeping) copier() phrase.Copier {
+func (k keeping) copier() trouble.Copier {
 	if len(k.kept) > 0 {
-		return phrase.ByRegent
+		return trouble.ByRegent
 	}
-	return phrase.ByUser
+	return trouble.ByUser
 }
 
 // catchesUp reports whether a planned move would complete the copy on node n.

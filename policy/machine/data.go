@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/regent/regent/internal/policy/appdata"
-	"github.com/regent/regent/internal/policy/phrase"
+	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -61,7 +61,7 @@ func (m *Machine) lacksData(a *app) (status.Standing, string) {
 	case !a.HasData && !m.othersNameData(a), !a.listed(m.cfg.Self), m.head(a).claim != nil:
 		return "", ""
 	case !a.HasData:
-		return status.StandingNoData, phrase.DataNotNamed
+		return status.StandingNoData, trouble.DataNotNamed
 	}
 	var peers []appdata.Peer
 	for _, n := range a.Spec.Nodes() {
@@ -71,7 +71,7 @@ func (m *Machine) lacksData(a *app) (status.Standing, string) {
 	}
 	switch state, why := a.dataReport().Among(peers); state {
 	case appdata.Pending:
-		return status.StandingUnchecked, phrase.DataNotChecked
+		return status.StandingUnchecked, trouble.DataNotChecked
 	case appdata.Unfit:
 		return status.StandingNoData, why
 	}

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/regent/regent/internal/policy/phrase"
+	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -197,7 +197,7 @@ func (m *Machine) refuseToLeaveData(n node.Name, staying []*app) *Refusal {
 		return nil
 	}
 	k := m.keepingOf(staying[0])
-	advice := cmp.Or(k.whyBehind(m.bestIncomplete(k.head)), phrase.MoveWithoutLoss(k.copier()))
+	advice := cmp.Or(k.whyBehind(m.bestIncomplete(k.head)), trouble.MoveWithoutLoss(k.copier()))
 	if m.reportOf(k.head, n).phase == "" {
 		advice = fmt.Sprintf("To keep the latest writes, bring %s back", n)
 	}

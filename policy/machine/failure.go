@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/regent/regent/internal/policy/phrase"
+	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/internal/fitness"
@@ -21,7 +21,7 @@ func (m *Machine) failedHere(a *app, f fitness.Failure) {
 		a, f.Why = m.head(a), a.blame(f.Why)
 	}
 	if f.Kind == fitness.CrashLoop {
-		f.Why = phrase.CrashLoop + f.Why
+		f.Why = trouble.CrashLoop + f.Why
 	}
 	a.fitness.Fail(m.now, f, m.jitter(a))
 	a.take, m.heartbeat.changed = takeNone, true

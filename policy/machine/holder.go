@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/policy/appdata"
-	"github.com/regent/regent/internal/policy/phrase"
+	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -302,7 +302,7 @@ func (m *Machine) refuseLoss(a *app, n node.Name) *Refusal {
 	if len(lacked) == 0 {
 		return nil
 	}
-	loss := phrase.WouldLose(lacked[0].app.App, n, lacked[0].holder)
+	loss := trouble.WouldLose(lacked[0].app.App, n, lacked[0].holder)
 	if why := m.keepingOf(a).whyBehind(n); why != "" && a.home() != "" {
 		return refuse(RefuseLosesData, "%s. %s. To accept the loss, run: regent takeover %s --to %s --lose-data", loss, why, a.App, n)
 	}
@@ -312,9 +312,9 @@ func (m *Machine) refuseLoss(a *app, n node.Name) *Refusal {
 		} else if m.isDrained(holder) {
 			loss += ". Copy the data again, or run: regent undrain " + string(holder)
 		}
-		return refuse(RefuseLosesData, "%s. See: regent why %s. %s", loss, a.App, phrase.ToAcceptLoss(a.App, n))
+		return refuse(RefuseLosesData, "%s. See: regent why %s. %s", loss, a.App, trouble.ToAcceptLoss(a.App, n))
 	}
-	return refuse(RefuseLosesData, "%s. %s", loss, phrase.ToMoveData(m.keepingOf(a).copier(), a.App, n))
+	return refuse(RefuseLosesData, "%s. %s", loss, trouble.ToMoveData(m.keepingOf(a).copier(), a.App, n))
 }
 
 // onlyCopiesCouldRun reports whether the app is free, and waits for its holder.

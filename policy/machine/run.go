@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/policy/fault"
-	"github.com/regent/regent/internal/policy/phrase"
+	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/internal/lease"
@@ -75,7 +75,7 @@ type runEnd struct {
 	duringStart bool // its start was not complete. That may go with any kind
 	status      int  // see status.Exit
 	cause       status.ExitCause
-	reason      string // without the prefix phrase.CrashLoop; see text
+	reason      string // without the prefix trouble.CrashLoop; see text
 	lastLines   string // see StartFailed
 	unfit       bool   // see Exited
 	wrongData   bool   // the app has not run, so whatever its type, the next node tries
@@ -107,7 +107,7 @@ func (e runEnd) couldNotStart() bool { return e.kind == endStartFailed }
 // text returns the reason as users see it.
 func (e runEnd) text() string {
 	if e.cause.CrashLoop {
-		return phrase.CrashLoop + e.reason
+		return trouble.CrashLoop + e.reason
 	}
 	return e.reason
 }

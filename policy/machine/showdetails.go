@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/policy/fault"
-	"github.com/regent/regent/internal/policy/phrase"
+	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -291,7 +291,7 @@ func (m *Machine) addData(a *app, s *status.App) {
 	i := slices.IndexFunc(s.Candidates, func(c status.Candidate) bool { return c.Standing == status.StandingNoData })
 	if i >= 0 && s.Cause == status.CauseNobody && s.State == status.AppWaiting {
 		s.Fault = fault.NoData
-		s.Error = phrase.WaitsForData + string(s.Candidates[i].Node) + ": " + s.Candidates[i].Error
+		s.Error = trouble.WaitsForData + string(s.Candidates[i].Node) + ": " + s.Candidates[i].Error
 	}
 }
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/regent/regent/internal/policy/fault"
-	"github.com/regent/regent/internal/policy/phrase"
+	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -42,7 +42,7 @@ func (m *Machine) showFollowing(a *app, s, head *status.App) {
 			if a.isKept() {
 				step = ". It waits for a copy from "
 			}
-			s.Error += step + string(s.DataOn) + ". " + phrase.ToAcceptLoss(a.App, head.Node)
+			s.Error += step + string(s.DataOn) + ". " + trouble.ToAcceptLoss(a.App, head.Node)
 		}
 	}
 }

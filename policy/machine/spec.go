@@ -3,7 +3,7 @@ package machine
 import (
 	"slices"
 
-	"github.com/regent/regent/internal/policy/phrase"
+	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 )
@@ -243,7 +243,7 @@ func (m *Machine) adoptDespiteFiles(rec *policy.SpecRecord) {
 	detail := "the files of this node differ from the configuration applied by " + string(rec.Node) +
 		". It uses the applied one. If its files are old, replace them. If they are new, run: regent apply"
 	if m.files.Files.Unread {
-		detail = "the configuration of this node differs from the one applied by " + string(rec.Node) + ". It uses the applied one. " + phrase.ToApplyUnread
+		detail = "the configuration of this node differs from the one applied by " + string(rec.Node) + ". It uses the applied one. " + trouble.ToApplyUnread
 	}
 	if !m.files.AppliesItself {
 		m.emit(audit.Event{Type: audit.Config, Node: m.cfg.Self, Warning: true, Detail: detail})

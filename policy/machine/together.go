@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/regent/regent/internal/policy/applying"
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/policy/internal/together"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -270,7 +270,7 @@ func (a *app) blame(reason string) string {
 // which an older node would ignore.
 func (m *Machine) refuseRegroup(s *policy.Spec, all []policy.Spec) *Refusal {
 	changes := func(a *app) bool { // jobs may come and go
-		return m.agenda.basis.olderGroups || !slices.Equal(together.Service(m.spec.current.Effective(), a.App), together.Service(all, a.App))
+		return m.agenda.basis.olderGroups || !slices.Equal(applying.Service(m.spec.current.Effective(), a.App), applying.Service(all, a.App))
 	}
 	if a := m.appOf[s.App]; a != nil && a.Spec != nil && !slices.Equal(a.Spec.Together, s.Together) && changes(a) && m.inUse(a) {
 		return m.refuseInUse(a, "can't change its group (with)")

@@ -5,7 +5,7 @@ package rollout
 import (
 	"slices"
 
-	"github.com/regent/regent/internal/policy/phrase"
+	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
 )
@@ -13,7 +13,7 @@ import (
 func (p *planner) refuseLosses() {
 	for _, s := range p.wanted {
 		if a := p.status(s.App); leavesData(a, s) {
-			p.refuse("move the app first, and run the command again. "+phrase.ToMoveData(p.doc.Copier(a), s.App, s.Nodes()[0]),
+			p.refuse("move the app first, and run the command again. "+trouble.ToMoveData(p.doc.Copier(a), s.App, s.Nodes()[0]),
 				"%s would lose data: %s leaves its list, and the other nodes have only incomplete copies", s.App, a.DataOn)
 		}
 	}
@@ -25,7 +25,7 @@ func (p *planner) refuseLosses() {
 		for _, n := range p.nodes {
 			if heir := n.Heirs[a.Name]; heir != "" && slices.ContainsFunc(a.Candidates, mayLack) {
 				step := "copy its data to all standbys"
-				if p.doc.Copier(a) == phrase.ByRegent {
+				if p.doc.Copier(a) == trouble.ByRegent {
 					step = "wait until regent status calls its copy complete on all standbys"
 				}
 				p.refuse("keep the name. Or stop "+string(a.Name)+", "+step+", and run the command again while they are up",

@@ -9,9 +9,9 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/regent/regent/internal/policy/applying"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
-	"github.com/regent/regent/policy/internal/together"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
@@ -159,7 +159,7 @@ func (p *planner) service(specs []policy.Spec, app policy.App) []policy.App {
 	if s := policy.FindSpec(specs, app); s != nil && len(s.Together) > 0 && p.where(func(n Node) bool { return !n.JobsFollow }) != nil {
 		return s.Together
 	}
-	return together.Service(specs, app)
+	return applying.Service(specs, app)
 }
 
 // isFor reports whether the files mean an app for a node.

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/regent/regent/internal/policy/missed"
-	"github.com/regent/regent/internal/policy/phrase"
+	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
@@ -162,7 +162,7 @@ func (p *planner) noteNodes() {
 		if p.doc.FindNode(n).Name == "" {
 			p.note("%s has never joined this cluster. If the machine is new, run: sudo regent invite | ssh %s sudo regent join. Otherwise correct the name", n, n.Host())
 		} else {
-			p.note("%s", phrase.NotCompared(n))
+			p.note("%s", trouble.NotCompared(n))
 		}
 	}
 	for _, n := range p.nodes {

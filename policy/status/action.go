@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/regent/regent/internal/policy/phrase"
+	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 )
@@ -139,12 +139,12 @@ func (d *Document) previewTakeover(p *Preview, a *App, to node.Name) {
 	case d.isPortTaken(a, to) && a.Node != "":
 		p.Refusal = fmt.Sprintf("%s can't take over: %s", to, portTakenWords)
 	case a.Candidates[i].Rehearsal.Failed():
-		p.Refusal = fmt.Sprintf("%s can't take over: it has failed its rehearsal. %s", to, phrase.AfterFailedRehearsal(a.Name, to))
+		p.Refusal = fmt.Sprintf("%s can't take over: it has failed its rehearsal. %s", to, trouble.AfterFailedRehearsal(a.Name, to))
 	default:
 		p.Apps, p.Nodes = a.group(), []node.Name{to}
 		if a.Candidates[i].Incomplete {
-			p.LosesData, p.Warning = true, phrase.WouldLose(a.Name, to, a.DataOn)+". "+phrase.MoveWithoutLoss(d.Copier(a))
-		} else if a.Node != "" && d.Copier(a) == phrase.ByRegent {
+			p.LosesData, p.Warning = true, trouble.WouldLose(a.Name, to, a.DataOn)+". "+trouble.MoveWithoutLoss(d.Copier(a))
+		} else if a.Node != "" && d.Copier(a) == trouble.ByRegent {
 			p.add("the data is copied to %s before the stop, and the rest after it. If that fails, %s stays on %s", to, a.Name, a.Node)
 		}
 		for _, job := range d.followersOf(a) {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/policy/appdata"
-	"github.com/regent/regent/internal/policy/phrase"
+	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 )
@@ -52,11 +52,11 @@ func (d *Document) copiedWith(a *App) (copied []*App) {
 }
 
 // Copier says who copies the data that moves with an app.
-func (d *Document) Copier(a *App) phrase.Copier {
+func (d *Document) Copier(a *App) trouble.Copier {
 	if len(d.copiedWith(a)) > 0 || slices.ContainsFunc(d.followersOf(a), (*App).isCopied) {
-		return phrase.ByRegent
+		return trouble.ByRegent
 	}
-	return phrase.ByUser
+	return trouble.ByUser
 }
 
 func progressWords(r appdata.CopyReport) string {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/regent/regent/internal/policy/phrase"
+	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy/node"
 )
 
@@ -29,7 +29,7 @@ func (c Candidate) LagWords() string {
 	case c.Lag() == 0:
 		return "as new as the last stamp"
 	}
-	return phrase.Behind(c.Lag())
+	return trouble.Behind(c.Lag())
 }
 
 // bestIncomplete returns the node that would get the app if an operator accepted the loss, or "".
@@ -38,18 +38,18 @@ func (a *App) bestIncomplete() node.Name {
 }
 
 // dataLines names the way to a copy for an app that fails on its holder, unless the cause does.
-func (a *App) dataLines(by phrase.Copier) []string {
+func (a *App) dataLines(by trouble.Copier) []string {
 	to := a.bestIncomplete()
 	if to == "" || !a.ShouldRun() || a.Cause == CauseAwaitsData || a.Cause == CauseStaysWithData {
 		return nil
 	}
-	loss := phrase.WouldLose(a.Name, to, a.DataOn)
+	loss := trouble.WouldLose(a.Name, to, a.DataOn)
 	switch {
 	case a.LastExit != nil && a.LastExit.Node != a.DataOn && a.Node == "": // the holder may well run it
 	case a.State == AppBackoff, a.State == AppFailed, a.Cause == CauseEnded, a.Cause == CauseCleanup:
-		return []string{loss + ". " + phrase.ToAcceptLoss(a.Name, to)}
+		return []string{loss + ". " + trouble.ToAcceptLoss(a.Name, to)}
 	case a.Node != "" && a.Check+a.Ineligible != "":
-		return []string{loss + ". " + phrase.ToMoveData(by, a.Name, to)}
+		return []string{loss + ". " + trouble.ToMoveData(by, a.Name, to)}
 	}
 	return nil
 }

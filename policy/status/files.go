@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/regent/regent/internal/policy/missed"
-	"github.com/regent/regent/internal/policy/phrase"
+	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 )
@@ -52,7 +52,7 @@ func CompareFiles(files map[node.Name]*policy.Files, uses func(n node.Name, key 
 			return string(files[n].State) != p.Kind
 		})
 		if p.Kind == DiffersFromCluster && slices.ContainsFunc(p.Nodes, func(n node.Name) bool { return files[n].Unread }) {
-			p.Hint = phrase.ToApplyUnread
+			p.Hint = trouble.ToApplyUnread
 		}
 		if p.Text = "the configuration files of " + listOf(p.Nodes) + " " + p.Text; len(p.Nodes) > 0 {
 			problems = append(problems, p)

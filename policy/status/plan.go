@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/regent/regent/internal/policy/phrase"
+	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy/node"
 )
 
@@ -54,7 +54,7 @@ func (f *Forecast) outcome() string {
 	case f.Fate == FateMoves && f.Reason != "":
 		return fmt.Sprintf("%s may stay down: %s would try to start it, but %s", f.App, f.Then, f.Reason)
 	case f.Fate == FateMoves && f.LagMS > 0:
-		return fmt.Sprintf("%s would move to %s, whose data is %s, and be down for %s", f.App, f.Then, phrase.Behind(time.Duration(f.LagMS)*time.Millisecond), f.Downtime())
+		return fmt.Sprintf("%s would move to %s, whose data is %s, and be down for %s", f.App, f.Then, trouble.Behind(time.Duration(f.LagMS)*time.Millisecond), f.Downtime())
 	case f.Fate == FateMoves:
 		return fmt.Sprintf("%s would move to %s, and be down for %s", f.App, f.Then, f.Downtime())
 	case f.Fate == FateHomeless:

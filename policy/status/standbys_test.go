@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/regent/regent/internal/policy/phrase"
 	"github.com/regent/regent/internal/policy/standby"
+	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/node"
@@ -36,7 +36,7 @@ func TestForecastNamesTheNodeWhereTheAppEndsUp(t *testing.T) {
 		says string
 	}{
 		"a missing user": {Candidate{Standing: StandingFailed, Retry: true, Error: "unknown user"}, "c@h", "b@h tries first"},
-		"a crash loop":   {Candidate{Standing: StandingFailed, Retry: true, Error: phrase.CrashLoop + "exit 1"}, "b@h", "may stay down"},
+		"a crash loop":   {Candidate{Standing: StandingFailed, Retry: true, Error: trouble.CrashLoop + "exit 1"}, "b@h", "may stay down"},
 		"a failed start": {Candidate{Standing: StandingPriority, Rehearsal: &standby.Result{Failure: "exit 1"}}, "c@h", "b@h tries first"},
 		"a firewall":     {Candidate{Standing: StandingPriority, Rehearsal: &standby.Result{Failure: "no answer", Closed: true}}, "b@h", "has failed its rehearsal"},
 	} {

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/policy/fault"
-	"github.com/regent/regent/internal/policy/phrase"
 	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
@@ -35,7 +34,7 @@ func (f *finder) quorum() {
 	t := trouble.Trouble{
 		Kind: trouble.VotersDown, Text: q.Count(), Advice: "Start " + Join(q.Down(), " and "),
 		Diagnosis: strings.Join(states, ", "),
-		Steps:     phrase.ToStartNodes(q.Down()...) + ". If the machine is lost for good, see: regent voters --help",
+		Steps:     trouble.ToStartNodes(q.Down()...) + ". If the machine is lost for good, see: regent voters --help",
 	}
 	if len(q.Up) == q.Needed() {
 		t.Advice += ". If one more voter goes down, all distributed apps stop"
@@ -50,7 +49,7 @@ func (q Quorum) steps() string {
 	case len(q.LostDisks) > 0, q.Stall != nil && !q.lost():
 		return ""
 	case len(q.Down()) > 0:
-		return phrase.ToStartNodes(q.Down()...)
+		return trouble.ToStartNodes(q.Down()...)
 	case q.Mode == External:
 		return "start the NATS servers that are down. To see them, run: nats server report jetstream"
 	}
@@ -69,7 +68,7 @@ func (f *finder) absentNodes() {
 	for _, n := range f.KnownNodes() {
 		isNeeded := slices.Contains(needed, n.Name)
 		toForget := "If the machine is lost for good, run: regent forget " + string(n.Name)
-		t := trouble.Trouble{Kind: trouble.NodeDown, Node: n.Name, Text: f.absence(n.Name), Advice: "Start regent there", Steps: phrase.ToStartNodes(n.Name)}
+		t := trouble.Trouble{Kind: trouble.NodeDown, Node: n.Name, Text: f.absence(n.Name), Advice: "Start regent there", Steps: trouble.ToStartNodes(n.Name)}
 		if !slices.Contains(q.Voters, n.Name) {
 			t.Steps += ". " + toForget
 		}
@@ -143,7 +142,7 @@ func (f *finder) waits() {
 			Text:      "this node's copy of the records is incomplete: " + q.Behind,
 			Advice:    "That is normal for some seconds after an election or a restart. If it lasts, run: regent doctor",
 			Diagnosis: fmt.Sprintf("incomplete: %s: %s", f.Node, q.Behind),
-			Steps:     phrase.ToAwaitCopies,
+			Steps:     trouble.ToAwaitCopies,
 		})
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/policy/appdata"
-	"github.com/regent/regent/internal/policy/phrase"
 	"github.com/regent/regent/internal/policy/trouble"
 )
 
@@ -55,7 +54,7 @@ func (d *Document) copyTrouble(a *App, c Candidate) (t trouble.Trouble) {
 		}
 		t.Advice = "regent makes that copy by itself. " + toWatch
 	case c.hasCopyKey() && a.State == AppRunning && a.CopyRound.ID == 0 && c.Lag() > 2*d.longestInterval(a)+overdueSlack:
-		t.Kind, t.Text = trouble.CopyOverdue, fmt.Sprintf("the copy on %s is %s, but copy_every is %v", c.Node, phrase.Behind(c.Lag()), every)
+		t.Kind, t.Text = trouble.CopyOverdue, fmt.Sprintf("the copy on %s is %s, but copy_every is %v", c.Node, trouble.Behind(c.Lag()), every)
 		t.Advice = "Check the disks and the network, or raise copy_bandwidth or copy_every"
 	}
 	return t
@@ -108,7 +107,7 @@ func (f *finder) undecidedDatabase(a *App) {
 	db := a.Candidates[i].Copy.Database
 	f.add(trouble.Trouble{
 		Kind: trouble.DatabaseCopies, App: a.Name,
-		Text:   fmt.Sprintf("%s: %s", a.Name, phrase.HasDatabase(db.Kind, db.Path)),
-		Advice: phrase.ToChooseDatabaseCopies,
+		Text:   fmt.Sprintf("%s: %s", a.Name, trouble.HasDatabase(db.Kind, db.Path)),
+		Advice: trouble.ToChooseDatabaseCopies,
 	})
 }

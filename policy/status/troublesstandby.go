@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/regent/regent/internal/policy/phrase"
 	"github.com/regent/regent/internal/policy/trouble"
 )
 
@@ -64,7 +63,7 @@ func (f *finder) rehearsals(a *App) {
 			f.add(trouble.Trouble{
 				Kind: trouble.RehearsalFailed, App: a.Name, Node: c.Node,
 				Text:   fmt.Sprintf("%s: %s has failed its rehearsal at %s: %s", a.Name, c.Node, f.TimeText(r.At), strings.TrimSuffix(r.Failure, ".")),
-				Advice: phrase.AfterFailedRehearsal(a.Name, c.Node),
+				Advice: trouble.AfterFailedRehearsal(a.Name, c.Node),
 			})
 		}
 	}

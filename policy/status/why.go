@@ -10,7 +10,6 @@ import (
 	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/internal/policy/fault"
 	"github.com/regent/regent/internal/policy/missed"
-	"github.com/regent/regent/internal/policy/phrase"
 	"github.com/regent/regent/internal/policy/standby"
 	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
@@ -110,7 +109,7 @@ func (d *Document) explainNode(a *App, c Candidate) WhyNode {
 	if c.isReady() && c.Node != a.Node && d.isPortTaken(a, c.Node) {
 		text = portTakenWords
 	}
-	if c.LagWords() != "" && d.Copier(a) == phrase.ByUser {
+	if c.LagWords() != "" && d.Copier(a) == trouble.ByUser {
 		text += "; its data is " + c.LagWords()
 	}
 	if advice := d.adviceFor(a, c); advice != "" && a.State != AppStopped && a.Cause != CauseStore {
@@ -122,7 +121,7 @@ func (d *Document) explainNode(a *App, c Candidate) WhyNode {
 // adviceFor says what an operator can do about the standing of a node, or returns "".
 func (d *Document) adviceFor(a *App, c Candidate) string {
 	advice := c.advice()
-	if d.Copier(a) == phrase.ByRegent {
+	if d.Copier(a) == trouble.ByRegent {
 		advice = a.adviceWithCopies(c)
 	}
 	if c.Node == a.DataOn && c.Standing == StandingNoData { // a copy would overwrite the latest data
@@ -314,7 +313,7 @@ var causeWords = map[Cause]wording{
 	CauseFirstCandidate: {"{app} runs under regent run, and {owner} was the first candidate to claim it", "To move it, stop that process. To see its history, run: regent events --app {app}"},
 	CauseNoCandidate:    {"{app} ran under regent run, and no machine runs it now", "To see its history, run: regent events --app {app}"},
 	CauseStaysWithData:  {text: "{app} stays on {owner}, because {copy} has only an incomplete copy of its data"},
-	CauseAwaitsData:     {"{app} waits for {holder}, which has its latest data. The copy on {copy} is incomplete", phrase.ToAcceptLoss("{app}", "{copy}")},
+	CauseAwaitsData:     {"{app} waits for {holder}, which has its latest data. The copy on {copy} is incomplete", trouble.ToAcceptLoss("{app}", "{copy}")},
 	CauseClaiming:       {"the best node that can run {app} is about to start it", toWatch},
 }
 
@@ -372,9 +371,9 @@ func (a *App) rule(d *Document) string {
 	case len(a.Together) > 0 && (a.Cause == CauseTogether || a.Cause == CauseStarting):
 		return OneLine(fmt.Sprintf("these apps run on one node, and start in this order: %s. The node is chosen for %s. See: regent why %[2]s", Join(a.Together, ", "), a.Together[0]))
 	case a.Cause == CauseStaysWithData:
-		words += ". " + phrase.ToMoveData(d.Copier(a), a.Name, a.bestIncomplete())
+		words += ". " + trouble.ToMoveData(d.Copier(a), a.Name, a.bestIncomplete())
 	case a.Cause == CauseAwaitsData && d.heldDatabase(a, a.bestIncomplete()) != "":
-		words += ": " + phrase.MayNotOpen(d.heldDatabase(a, a.bestIncomplete()))
+		words += ": " + trouble.MayNotOpen(d.heldDatabase(a, a.bestIncomplete()))
 	case a.Cause == CauseAwaitsData && a.FailoverAt != 0:
 		words += ". If {holder} is not back at " + d.TimeText(a.FailoverAt) + ", the app starts on that copy"
 	case a.Cause == CauseTimeout && a.FailoverAt != 0:

@@ -73,7 +73,10 @@ func TestPolicyPackagesArePure(t *testing.T) {
 }
 
 // pureFiles have the decisions of packages that also do I/O. Each is checked alone, so it can't call the rest of its package.
-var pureFiles = []string{"manager/internal/unit/decide.go", "manager/internal/compose/decide.go"}
+var pureFiles = []string{
+	"manager/internal/unit/decide.go", "manager/internal/compose/decide.go", "manager/internal/keys/decide.go",
+	"manager/internal/link/decide.go", "manager/internal/link/address.go",
+}
 
 func TestFilesOfDecisionsArePure(t *testing.T) {
 	fset := token.NewFileSet()

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/policy/accept"
+	"github.com/regent/regent/internal/policy/requests"
 	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/status"
@@ -102,7 +102,7 @@ func TestBlockOutlivesItsNode(t *testing.T) {
 		c.wantStarts("", "")
 		c.wantWhy("n2", "regent reset")
 		for _, a := range c.node("n2").m.Status().Apps {
-			if why := accept.WhyNot(&a, "n2@h"); !strings.Contains(why, "failed cleanup") {
+			if why := requests.WhyNotAccept(&a, "n2@h"); !strings.Contains(why, "failed cleanup") {
 				c.t.Errorf("regent accept %s would lift the block: %q (%s)", a.Name, why, a.Cause)
 			}
 		}
@@ -117,7 +117,7 @@ func TestFailedCleanupWithoutABlockAllowsAccept(t *testing.T) {
 		c.node("n1").crash("myapp", false)
 		c.run(time.Minute)
 		for _, a := range c.node("n1").m.Status().Apps {
-			if why := accept.WhyNot(&a, "n2@h"); why != "" || a.Cause != status.CauseCleanup {
+			if why := requests.WhyNotAccept(&a, "n2@h"); why != "" || a.Cause != status.CauseCleanup {
 				c.t.Errorf("%s has the cause %s, and regent accept says %q", a.Name, a.Cause, why)
 			}
 		}

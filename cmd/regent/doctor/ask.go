@@ -7,7 +7,7 @@ import (
 
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/internal/async"
-	"github.com/regent/regent/internal/policy/phrase"
+	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy/checkup"
 	"github.com/regent/regent/policy/node"
 )
@@ -47,7 +47,7 @@ func (a Answer) Unexamined() Check {
 		hint := "upgrade the node, or run on machine " + host + ": regent doctor --config FILE --sname " + string(a.Node)
 		return Check{Name: name, Result: Skipped, Detail: "the node is too old to examine its machine", Hint: hint}
 	case errors.Is(a.Err, service.ErrNoNode):
-		return warning(name, phrase.ToStartNodes(a.Node), "%s is down", a.Node)
+		return warning(name, trouble.ToStartNodes(a.Node), "%s is down", a.Node)
 	}
 	hint := "read the node's log. On machine " + host + ", run: journalctl -u regent"
 	if errors.Is(a.Err, service.ErrUnanswered) {

@@ -13,7 +13,7 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/internal/async"
-	"github.com/regent/regent/internal/policy/phrase"
+	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
@@ -118,7 +118,7 @@ func Copies(ctx context.Context, d *status.Document, voters []node.Name, ask fun
 	})
 	incomplete = slices.DeleteFunc(incomplete, func(why string) bool { return why == "" })
 	if len(incomplete) > 0 {
-		return []Check{warning("copies", phrase.ToAwaitCopies, "incomplete: %s", strings.Join(incomplete, "; "))}
+		return []Check{warning("copies", trouble.ToAwaitCopies, "incomplete: %s", strings.Join(incomplete, "; "))}
 	}
 	if !d.Quorum.OK {
 		return []Check{skipped("copies", "without a quorum, the voters can't compare their copies")}

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/async"
-	"github.com/regent/regent/internal/policy/phrase"
+	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -91,7 +91,7 @@ func checkPeerPorts(ctx context.Context, a config.Address) Check {
 	name := "ports of " + string(a.Node)
 	for _, addr := range []string{a.Client, a.Cluster} {
 		if err := dial(ctx, addr); err != nil {
-			return warning(name, phrase.ToStartNodes(a.Node)+". If the node runs, open its ports in the firewall", "%s does not answer (%v)", addr, err)
+			return warning(name, trouble.ToStartNodes(a.Node)+". If the node runs, open its ports in the firewall", "%s does not answer (%v)", addr, err)
 		}
 	}
 	return ok(name, "%s and %s answer", a.Client, a.Cluster)

@@ -8,7 +8,6 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/bus"
-	"github.com/regent/regent/internal/policy/phrase"
 	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
@@ -18,7 +17,7 @@ import (
 // This file checks what "regent run" needs.
 
 // IsPeer reports whether a node is the voter inside a "regent run --peers".
-func IsPeer(n node.Name) bool { return phrase.IsPeer(n) }
+func IsPeer(n node.Name) bool { return trouble.IsPeer(n) }
 
 // Singletons checks the names of "regent run".
 func Singletons(d *status.Document) (checks []Check) {

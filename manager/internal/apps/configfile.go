@@ -13,7 +13,7 @@ import (
 	"path/filepath"
 
 	"github.com/regent/regent/internal/disk"
-	"github.com/regent/regent/internal/policy/delivery"
+	"github.com/regent/regent/internal/policy/applying"
 	"github.com/regent/regent/policy/config"
 )
 
@@ -67,8 +67,8 @@ func (f configFile) draft(content []byte) (path string, _ error) {
 
 // try returns why this content could not replace the file.
 func (f configFile) try(content []byte) error {
-	if info, err := os.Lstat(f.path + delivery.BackupSuffix); err == nil && info.IsDir() {
-		return fmt.Errorf("%s%s is a directory", f.path, delivery.BackupSuffix)
+	if info, err := os.Lstat(f.path + applying.BackupSuffix); err == nil && info.IsDir() {
+		return fmt.Errorf("%s%s is a directory", f.path, applying.BackupSuffix)
 	}
 	path, err := f.draft(content)
 	if e, failed := errors.AsType[*fs.PathError](err); failed { // the name of the draft would only confuse

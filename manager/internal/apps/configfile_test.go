@@ -10,21 +10,21 @@ import (
 	"testing"
 
 	"github.com/regent/regent/internal/disk"
-	"github.com/regent/regent/internal/policy/delivery"
+	"github.com/regent/regent/internal/policy/applying"
 )
 
 func TestNewFileKeepsTheLinkTheOwnerAndTheMode(t *testing.T) {
 	dir, owner := t.TempDir(), cmp.Or(os.Getuid(), 4321)
 	file, link, other := filepath.Join(dir, "real.yaml"), filepath.Join(dir, "link.yaml"), filepath.Join(dir, "other")
-	err := cmp.Or(os.WriteFile(file, []byte("old"), 0o600), os.Chmod(file, 0o440), os.Chown(file, owner, -1), os.Symlink(file, link), os.Symlink(other, file+delivery.BackupSuffix))
+	err := cmp.Or(os.WriteFile(file, []byte("old"), 0o600), os.Chmod(file, 0o440), os.Chown(file, owner, -1), os.Symlink(file, link), os.Symlink(other, file+applying.BackupSuffix))
 	f, notFound := findConfigFile(link)
 	if err := cmp.Or(err, notFound); err != nil {
 		t.Fatal(err)
 	}
-	if err := cmp.Or(f.try([]byte("new")), f.put(delivery.BackupSuffix, []byte("old")), f.put("", []byte("new"))); err != nil {
+	if err := cmp.Or(f.try([]byte("new")), f.put(applying.BackupSuffix, []byte("old")), f.put("", []byte("new"))); err != nil {
 		t.Fatal(err)
 	}
-	for path, want := range map[string]string{file: "new", file + delivery.BackupSuffix: "old"} {
+	for path, want := range map[string]string{file: "new", file + applying.BackupSuffix: "old"} {
 		text, _ := os.ReadFile(path)
 		if info, err := os.Lstat(path); err != nil || string(text) != want || info.Mode() != 0o440 || disk.Owner(info) != owner {
 			t.Errorf("%s has %q: %+v, %v", path, text, info, err)

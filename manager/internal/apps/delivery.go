@@ -15,8 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/regent/regent/internal/policy/delivery"
-	"github.com/regent/regent/internal/policy/filechange"
+	"github.com/regent/regent/internal/policy/applying"
 	"github.com/regent/regent/manager/run/osproc"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy/audit"
@@ -26,7 +25,7 @@ import (
 // reception is a Reloader's state for deliveries.
 type reception struct {
 	mu   sync.Mutex
-	desk delivery.Desk
+	desk applying.Desk
 
 	// writing is locked while the file changes. Another command can take the node meanwhile, but its check waits.
 	writing  sync.Mutex
@@ -45,7 +44,7 @@ type replacement struct {
 }
 
 // Receive carries out one step. The caller has made sure that it comes from somebody with the cookie.
-func (r *Reloader) Receive(ctx context.Context, step delivery.Request) (a delivery.Answer) {
+func (r *Reloader) Receive(ctx context.Context, step applying.Request) (a applying.Answer) {
 	a, done := r.reception.admit(step)
 	if done {
 		return a
@@ -53,35 +52,35 @@ func (r *Reloader) Receive(ctx context.Context, step delivery.Request) (a delive
 	r.reception.writing.Lock()
 	defer r.reception.writing.Unlock()
 	tenure, holds := r.reception.holds(step.Command)
-	if step.Step != delivery.Check && !holds {
-		return delivery.Answer{Busy: true}
+	if step.Step != applying.Check && !holds {
+		return applying.Answer{Busy: true}
 	}
 	switch step.Step {
-	case delivery.Check:
+	case applying.Check:
 		return r.check(ctx, step)
-	case delivery.Install:
+	case applying.Install:
 		r.reception.delivered.Store(true)
 		return r.install(step, tenure)
-	case delivery.Undo:
+	case applying.Undo:
 		r.reception.delivered.Store(false)
 		return r.undo(step, tenure)
 	}
-	return delivery.Answer{Refusal: "this node does not know the step " + string(step.Step), Hint: "upgrade the node"}
+	return applying.Answer{Refusal: "this node does not know the step " + string(step.Step), Hint: "upgrade the node"}
 }
 
 // admit checks the ticket, and does the steps that need no disk.
-func (e *reception) admit(step delivery.Request) (a delivery.Answer, done bool) {
+func (e *reception) admit(step applying.Request) (a applying.Answer, done bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	switch now := samehost.Boottime(); {
-	case step.Step == delivery.Greet:
+	case step.Step == applying.Greet:
 		a.Ticket = rand.Text()
 		e.desk.Issue(a.Ticket, now)
 	case !e.desk.Redeem(step.Ticket, now):
 		a.Refusal, a.Hint = "the request is too old, or the node has restarted", "run the command again"
-	case step.Step == delivery.Hold:
+	case step.Step == applying.Hold:
 		a.Busy = !e.desk.Hold(step.Command, now)
-	case step.Step == delivery.Release:
+	case step.Step == applying.Release:
 		e.desk.Release(step.Command)
 	default:
 		return a, false
@@ -101,14 +100,14 @@ type offer struct {
 	name   string // of the file, as in the node's flags
 	open   bool   // the present file has remote_apply
 	next   *config.Config
-	answer delivery.Answer
+	answer applying.Answer
 }
 
 // consider gives up if the disk hangs.
 func (r *Reloader) consider(file []byte) offer {
 	result := make(chan offer, 1)
 	if err := samehost.AwaitDisk(readFileMax, func() error { result <- r.read(file); return nil }); err != nil {
-		return offer{answer: delivery.Answer{Refusal: err.Error()}}
+		return offer{answer: applying.Answer{Refusal: err.Error()}}
 	}
 	return <-result
 }
@@ -116,7 +115,7 @@ func (r *Reloader) consider(file []byte) offer {
 // read loads the node's files with the new one in its place. It does not even parse a file that the node does not accept.
 func (r *Reloader) read(file []byte) (o offer) {
 	refuse := func(hint, format string, args ...any) offer {
-		return offer{answer: delivery.Answer{Refusal: fmt.Sprintf(format, args...), Hint: hint}}
+		return offer{answer: applying.Answer{Refusal: fmt.Sprintf(format, args...), Hint: hint}}
 	}
 	used := r.Agent.Config()
 	if r.ReadConfig == nil || len(used.Files()) == 0 {
@@ -125,7 +124,7 @@ func (r *Reloader) read(file []byte) (o offer) {
 	contents, sums := map[string][]byte{}, map[string]string{}
 	present, err := used.LoadAgain(func(name string) (_ []byte, err error) {
 		contents[name], err = readRegular(name)
-		sums[name] = delivery.Sum(contents[name])
+		sums[name] = applying.Sum(contents[name])
 		return contents[name], err
 	}, time.LoadLocation)
 	if err != nil {
@@ -134,7 +133,7 @@ func (r *Reloader) read(file []byte) (o offer) {
 		o.answer.Edited = r.editedFile()
 		return o
 	}
-	name, accepts := delivery.Target(present, sums, file)
+	name, accepts := applying.Target(present, sums, file)
 	if !accepts && r.Hidden { // such a node has files of its own
 		return o
 	} else if !accepts {
@@ -144,9 +143,9 @@ func (r *Reloader) read(file []byte) (o offer) {
 		return refuse("", "%v", err)
 	}
 	o.open, o.name, o.old, o.new = present.RemoteApply, name, contents[name], file
-	o.answer = delivery.Answer{Path: o.path, Present: sums[name]}
-	if last := o.readSide(delivery.AppliedSuffix); last != nil {
-		o.answer.Applied = delivery.Sum(last)
+	o.answer = applying.Answer{Path: o.path, Present: sums[name]}
+	if last := o.readSide(applying.AppliedSuffix); last != nil {
+		o.answer.Applied = applying.Sum(last)
 	}
 	o.next, err = present.LoadAgain(func(other string) ([]byte, error) {
 		if other == name {
@@ -166,7 +165,7 @@ func (r *Reloader) read(file []byte) (o offer) {
 
 // warnings returns those of "regent config check" on this machine.
 func (o offer) warnings() (texts []string) {
-	jobs := filechange.JobWarnings(o.name, o.next, time.Now(), func(unit string) string { return osproc.Command{Unit: unit}.UnitRestart() })
+	jobs := applying.JobWarnings(o.name, o.next, time.Now(), func(unit string) string { return osproc.Command{Unit: unit}.UnitRestart() })
 	for _, w := range slices.Concat(o.next.Warnings, jobs) {
 		texts = append(texts, aboutFile(w, o.name)...)
 	}
@@ -192,14 +191,14 @@ func aboutFile(err error, name string) []string {
 }
 
 // check says what a reload would do with the file. Unlike show(), it leaves no plan that somebody could confirm.
-func (r *Reloader) check(ctx context.Context, step delivery.Request) delivery.Answer {
+func (r *Reloader) check(ctx context.Context, step applying.Request) applying.Answer {
 	o := r.consider(step.File)
 	a, c, keys := o.answer, o.next, r.Roster.Keys.Get()
 	if a.Cookie = keys.Fingerprint(); c == nil {
 		return a
 	}
 	plan, err := r.Plan(c)
-	var trial delivery.Trial
+	var trial applying.Trial
 	if err == nil {
 		trial, err = r.TryBoot(ctx, c)
 	}
@@ -223,16 +222,16 @@ func (r *Reloader) check(ctx context.Context, step delivery.Request) delivery.An
 	return a
 }
 
-func (r *Reloader) install(step delivery.Request, tenure int) delivery.Answer {
+func (r *Reloader) install(step applying.Request, tenure int) applying.Answer {
 	o := r.consider(step.File)
 	inPlace := bytes.Equal(o.old, o.new) // another node may share the file, or the user has edited it
 	switch {
 	case o.next == nil:
-		return delivery.Answer{Refusal: cmp.Or(o.answer.Refusal, "its files have changed since the check"), Hint: o.answer.Hint}
-	case inPlace && !delivery.Lacks(o.answer, step.File):
-		return delivery.Answer{}
+		return applying.Answer{Refusal: cmp.Or(o.answer.Refusal, "its files have changed since the check"), Hint: o.answer.Hint}
+	case inPlace && !applying.Lacks(o.answer, step.File):
+		return applying.Answer{}
 	case !inPlace && o.answer.Present != step.Base:
-		return delivery.Answer{Refusal: "somebody has changed " + o.path + " since the check", Hint: "run the command again"}
+		return applying.Answer{Refusal: "somebody has changed " + o.path + " since the check", Hint: "run the command again"}
 	}
 	r.reception.filing.Lock()
 	o.tenure, o.sides = tenure, o.readSides()
@@ -243,13 +242,13 @@ func (r *Reloader) install(step delivery.Request, tenure int) delivery.Answer {
 }
 
 // undo succeeds only if the node does not have the command's file afterwards.
-func (r *Reloader) undo(step delivery.Request, tenure int) delivery.Answer {
+func (r *Reloader) undo(step applying.Request, tenure int) applying.Answer {
 	p := r.reception.replaced
 	if p.tenure != tenure { // the node has restarted, or another command was here, or the install has not happened
-		if now := r.consider(step.File).answer.Present; now == "" || now == delivery.Sum(step.File) {
-			return delivery.Answer{Refusal: "the node can't put its old file back"}
+		if now := r.consider(step.File).answer.Present; now == "" || now == applying.Sum(step.File) {
+			return applying.Answer{Refusal: "the node can't put its old file back"}
 		}
-		return delivery.Answer{}
+		return applying.Answer{}
 	}
 	r.reception.filing.Lock()
 	defer r.reception.filing.Unlock()
@@ -268,10 +267,10 @@ func (r *Reloader) undo(step delivery.Request, tenure int) delivery.Answer {
 }
 
 // noteWrite writes what has happened into the history, which also puts it into the log.
-func (r *Reloader) noteWrite(err error, done string) delivery.Answer {
+func (r *Reloader) noteWrite(err error, done string) applying.Answer {
 	if err != nil {
-		return delivery.Answer{Refusal: err.Error()}
+		return applying.Answer{Refusal: err.Error()}
 	}
 	r.Agent.Note(audit.Event{Type: audit.Config, Node: r.Roster.Self, Detail: "regent apply has " + done})
-	return delivery.Answer{}
+	return applying.Answer{}
 }

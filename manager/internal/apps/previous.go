@@ -11,7 +11,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/regent/regent/internal/policy/delivery"
+	"github.com/regent/regent/internal/policy/applying"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
@@ -28,7 +28,7 @@ func (f configFile) readSide(suffix string) []byte {
 
 func (f configFile) readSides() sideFiles {
 	all := sideFiles{}
-	for _, suffix := range []string{delivery.BackupSuffix, delivery.AppliedSuffix, delivery.EditedSuffix} {
+	for _, suffix := range []string{applying.BackupSuffix, applying.AppliedSuffix, applying.EditedSuffix} {
 		all[suffix] = f.readSide(suffix)
 	}
 	return all
@@ -67,31 +67,31 @@ func (r *Reloader) editedFile() string {
 }
 
 func (f configFile) isEdited() bool {
-	last := f.readSide(delivery.AppliedSuffix)
+	last := f.readSide(applying.AppliedSuffix)
 	return last != nil && !bytes.Equal(last, f.readSide(""))
 }
 
 // markApplied notes the content that the node takes. It can be repeated, also after a crash between its two writes.
 func (f configFile) markApplied(content []byte) error {
-	last := f.readSide(delivery.AppliedSuffix)
+	last := f.readSide(applying.AppliedSuffix)
 	if bytes.Equal(last, content) {
 		return nil
 	}
 	if last != nil {
-		if err := f.put(delivery.BackupSuffix, last); err != nil {
+		if err := f.put(applying.BackupSuffix, last); err != nil {
 			return err
 		}
 	}
-	return f.put(delivery.AppliedSuffix, content)
+	return f.put(applying.AppliedSuffix, content)
 }
 
 // replace installs the new content. An edit that nobody has applied is set aside.
 func (p replacement) replace() (err error) {
 	if !bytes.Equal(p.old, p.new) {
-		if last := p.sides[delivery.AppliedSuffix]; last == nil {
-			err = p.put(delivery.AppliedSuffix, p.old)
+		if last := p.sides[applying.AppliedSuffix]; last == nil {
+			err = p.put(applying.AppliedSuffix, p.old)
 		} else if !bytes.Equal(last, p.old) {
-			err = p.put(delivery.EditedSuffix, p.old)
+			err = p.put(applying.EditedSuffix, p.old)
 		}
 		if err == nil {
 			err = p.put("", p.new)
@@ -127,7 +127,7 @@ func (r *Reloader) noteInUse(c *config.Config) {
 		if !c.RemoteApply {
 			for _, name := range c.Files() {
 				if f, err := findConfigFile(name); err == nil {
-					_ = os.Remove(f.path + delivery.AppliedSuffix) // it would get outdated; usually there is none
+					_ = os.Remove(f.path + applying.AppliedSuffix) // it would get outdated; usually there is none
 				}
 			}
 			return nil

@@ -20,8 +20,7 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/internal/async"
-	"github.com/regent/regent/internal/policy/delivery"
-	"github.com/regent/regent/internal/policy/filechange"
+	"github.com/regent/regent/internal/policy/applying"
 	"github.com/regent/regent/internal/policy/missed"
 	"github.com/regent/regent/manager/agent"
 	"github.com/regent/regent/manager/internal/roster"
@@ -48,7 +47,7 @@ type ReloadSettings struct {
 	Agent      *agent.Agent
 	Roster     *roster.Roster
 	Booted     *config.Config // as the files had it at the boot
-	TryBoot    func(context.Context, *config.Config) (delivery.Trial, error)
+	TryBoot    func(context.Context, *config.Config) (applying.Trial, error)
 
 	Hidden, External bool
 	AppliesItself    bool // see machine.FilesRead
@@ -148,7 +147,7 @@ func (r *Reloader) plan(c *config.Config) (config.Reload, error) {
 		})
 	}
 	plan := config.PlanReload(running, c)
-	plan.Changes = append(plan.Changes, filechange.UnusableJoins(self, running, c, plan.Changes)...)
+	plan.Changes = append(plan.Changes, applying.UnusableJoins(self, running, c, plan.Changes)...)
 	return plan, nil
 }
 
@@ -323,7 +322,7 @@ func (r *Reloader) show(ctx context.Context, reply *service.ReloadReply) {
 		reply.Files = r.survey(r.withOwnJobs(p.files), plan)
 		reply.Files.ApplyPlan = p.id + byApply
 		if details.Boot = r.tryChanged(ctx, p.files, plan); details.Boot != nil {
-			reply.Boot = new(delivery.WithCause(*details.Boot, "the log of that node has the cause"))
+			reply.Boot = new(applying.WithCause(*details.Boot, "the log of that node has the cause"))
 		}
 	}
 	if err != nil || len(plan.Changes) > 0 {
@@ -342,7 +341,7 @@ func (r *Reloader) show(ctx context.Context, reply *service.ReloadReply) {
 }
 
 // tryChanged tries a boot with the files, unless they only change apps that a reload applies.
-func (r *Reloader) tryChanged(ctx context.Context, files *config.Config, plan config.Reload) *delivery.Trial {
+func (r *Reloader) tryChanged(ctx context.Context, files *config.Config, plan config.Reload) *applying.Trial {
 	mayHarmBoot := func(c config.Change) bool { return c.Effect == config.NotApplied || !strings.HasPrefix(c.Key, "apps.") }
 	if r.TryBoot == nil || !slices.ContainsFunc(plan.Changes, mayHarmBoot) {
 		return nil
@@ -352,7 +351,7 @@ func (r *Reloader) tryChanged(ctx context.Context, files *config.Config, plan co
 		trial.Refuse("%v", err)
 	}
 	for _, o := range trial.Objections {
-		if o.Awaits == (delivery.Listener{}) { // only the command knows whether another node will listen there
+		if o.Awaits == (applying.Listener{}) { // only the command knows whether another node will listen there
 			r.Runners.Log.Warn("reload: the next boot may fail with the present files", "cause", o.Cause)
 		} else {
 			r.Runners.Log.Info("reload: the next boot needs another node", "cause", o.Cause)
@@ -450,7 +449,7 @@ func (r *Reloader) hashesOf(c *config.Config) policy.Files {
 func (r *Reloader) tell(d filesDescription) {
 	d.Files.Replaced = r.replaced
 	if len(r.unloaded) > 0 {
-		r.unloaded = filechange.WithoutMissed(r.unloaded, r.Roster.Self, r.Agent.Status().Files)
+		r.unloaded = applying.WithoutMissed(r.unloaded, r.Roster.Self, r.Agent.Status().Files)
 	}
 	missed.NoteReturns(&d.Files, r.unloaded, policy.TimeOf(time.Now()))
 	if d.Files.State == "" || d.Files.State == policy.FilesChanged {

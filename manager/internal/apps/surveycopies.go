@@ -9,7 +9,7 @@ import (
 
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/policy/appdata"
-	"github.com/regent/regent/internal/policy/phrase"
+	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/manager/internal/storage"
 	"github.com/regent/regent/manager/internal/workload"
 	"github.com/regent/regent/policy"
@@ -37,7 +37,7 @@ func (r *Reloader) surveyCopies(files *config.Config) map[policy.App][]string {
 			warnings = append(warnings, "no copy of its data can be made: "+noRsync.Error())
 		}
 		if db := databases[i]; db.Kind != "" {
-			warnings = append(warnings, phrase.HasDatabase(db.Kind, db.Path)+". "+phrase.ToChooseDatabaseCopies)
+			warnings = append(warnings, trouble.HasDatabase(db.Kind, db.Path)+". "+trouble.ToChooseDatabaseCopies)
 		}
 		all[app.Name] = warnings
 	}

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/regent/regent/internal/policy/rerun"
+	"github.com/regent/regent/internal/policy/trouble"
 )
 
 type phase int
@@ -27,7 +27,7 @@ type member struct {
 	phase     phase
 	purpose   purpose
 	crashes   crashes
-	streak    rerun.Streak
+	streak    trouble.ShortRuns
 
 	failure    error     // the last one
 	steadyFrom time.Time // the start of the last run that has ended, and has lasted for restart.within

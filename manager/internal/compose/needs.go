@@ -18,8 +18,8 @@ import (
 	"strings"
 
 	"github.com/regent/regent/internal/disk"
+	"github.com/regent/regent/internal/procinfo"
 	"github.com/regent/regent/manager/internal/lacks"
-	"github.com/regent/regent/manager/internal/sockets"
 	"github.com/regent/regent/manager/internal/systemd"
 	"github.com/regent/regent/policy"
 )
@@ -82,7 +82,7 @@ func (m Model) findDevices() error {
 
 // findPorts looks for published ports that another program has. It binds none, because that could make a start fail.
 // A port must be taken both before and after the look at the containers, because one of them may start or stop meanwhile.
-func (m Model) findPorts(all []Container, before []sockets.Listener) error {
+func (m Model) findPorts(all []Container, before []procinfo.Listener) error {
 	var errs []error
 	var own []forward
 	for _, c := range all {
@@ -95,7 +95,7 @@ func (m Model) findPorts(all []Container, before []sockets.Listener) error {
 	for _, name := range m.names() {
 		for _, p := range m.Services[name].Ports {
 			isOwn := func(f forward) bool { return f.Protocol == p.Protocol && f.Port == p.number() }
-			if m.Services[name].NetworkMode != "host" && slices.ContainsFunc(before, p.collides) && !slices.ContainsFunc(own, isOwn) && slices.ContainsFunc(sockets.Listeners("/proc"), p.collides) {
+			if m.Services[name].NetworkMode != "host" && slices.ContainsFunc(before, p.collides) && !slices.ContainsFunc(own, isOwn) && slices.ContainsFunc(procinfo.Listeners("/proc"), p.collides) {
 				errs = append(errs, fmt.Errorf("the port %d/%s of the service %s is in use. Stop the program that has it. To find that, run: ss --%[2]s -lpn sport = :%[1]d", p.number(), p.Protocol, name))
 			}
 		}
@@ -110,7 +110,7 @@ func (p port) number() uint16 {
 }
 
 // collides reports whether Docker certainly could not bind the port.
-func (p port) collides(l sockets.Listener) bool {
+func (p port) collides(l procinfo.Listener) bool {
 	if l.Protocol != p.Protocol || l.Port() != p.number() {
 		return false
 	}

@@ -23,8 +23,8 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/regent/regent/internal/disk"
+	"github.com/regent/regent/internal/procinfo"
 	"github.com/regent/regent/manager/internal/lacks"
-	"github.com/regent/regent/manager/internal/sockets"
 )
 
 // Project is what the configuration says about a Compose project.
@@ -70,9 +70,9 @@ func (p Project) Examine(ctx context.Context, d Daemon) (Model, error) {
 	if err = cmp.Or(refusal, err, m.refusal()); err != nil {
 		return m, err
 	}
-	var before []sockets.Listener
+	var before []procinfo.Listener
 	if m.publishesPorts() { // the kernel needs milliseconds for the list
-		before = sockets.Listeners("/proc") // before the containers, and again after them: see findPorts
+		before = procinfo.Listeners("/proc") // before the containers, and again after them: see findPorts
 	}
 	all, err := d.Containers(ctx, m)
 	if err != nil {
@@ -82,7 +82,7 @@ func (p Project) Examine(ctx context.Context, d Daemon) (Model, error) {
 }
 
 // findLacks joins all that keeps the project from starting, except what may follow from something else.
-func (m Model) findLacks(ctx context.Context, d Daemon, all []Container, before []sockets.Listener) error {
+func (m Model) findLacks(ctx context.Context, d Daemon, all []Container, before []procinfo.Listener) error {
 	noImage := m.findImages(ctx, d)
 	conflict := m.conflict(all)
 	err := cmp.Or(noImage, conflict, m.checkAnonymous(ctx, d, all), m.checkRunning(ctx, d, all)) // the last three need the images

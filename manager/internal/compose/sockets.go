@@ -10,16 +10,16 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/regent/regent/manager/internal/sockets"
+	"github.com/regent/regent/internal/procinfo"
 )
 
 // openPorts returns the sockets on which these processes of one container accept packets from outside.
-func openPorts(pids []string) []sockets.Listener {
+func openPorts(pids []string) []procinfo.Listener {
 	if len(pids) == 0 {
 		return nil
 	}
-	open := slices.DeleteFunc(sockets.Listeners("/proc/"+pids[0]), func(l sockets.Listener) bool { return l.Addr().IsLoopback() })
-	return sockets.HeldBy(pids, open)
+	open := slices.DeleteFunc(procinfo.Listeners("/proc/"+pids[0]), func(l procinfo.Listener) bool { return l.Addr().IsLoopback() })
+	return procinfo.HeldBy(pids, open)
 }
 
 // forward is a published port of a running container.

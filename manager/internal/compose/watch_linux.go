@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/async"
-	"github.com/regent/regent/manager/internal/sockets"
+	"github.com/regent/regent/internal/procinfo"
 	"github.com/regent/regent/manager/internal/systemd"
 )
 
@@ -270,7 +270,7 @@ func (w *watch) listens(c Container, p purpose) bool {
 		return false
 	}
 	pids, _ := os.ReadFile(string(w.cgroup("docker-"+c.ID+".scope")) + "/cgroup.procs")
-	return p.listens || slices.ContainsFunc(openPorts(strings.Fields(string(pids))), func(l sockets.Listener) bool {
+	return p.listens || slices.ContainsFunc(openPorts(strings.Fields(string(pids))), func(l procinfo.Listener) bool {
 		_, known := exposed[fmt.Sprint(l.Port(), "/", l.Protocol)]
 		return p.servesOn(socket{port: l.Port(), udp: l.Protocol == "udp", exposed: known})
 	})

@@ -18,7 +18,6 @@ import (
 	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/disk"
-	"github.com/regent/regent/internal/policy/expiry"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
@@ -120,7 +119,7 @@ func (l *Logins) Identify(ctx context.Context, asker service.Asker, isCommand, h
 func (l *Logins) Ending(now time.Time) []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return expiry.Logins(now, l.entries, l.Servers())
+	return expiringLogins(now, l.entries, l.Servers())
 }
 
 func (l *Logins) refresh(ctx context.Context) (access.Logins, error) {

@@ -48,7 +48,7 @@ func (c *Connections) survey(ctx context.Context, visit func(*nats.Conn)) {
 	}
 }
 
-// Chains implements expiring.Servers.
+// Chains implements keys.Servers.
 func (c *Connections) Chains(ctx context.Context) map[string][][]*x509.Certificate {
 	if _, err := c.NATS().TLSConnectionState(); err != nil {
 		return nil
@@ -61,7 +61,7 @@ func (c *Connections) Chains(ctx context.Context) map[string][][]*x509.Certifica
 	return chains
 }
 
-// Reconnects implements expiring.Servers.
+// Reconnects implements keys.Servers.
 func (c *Connections) Reconnects() uint64 { return c.NATS().Stats().Reconnects }
 
 const (

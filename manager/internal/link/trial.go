@@ -15,7 +15,7 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/service"
-	"github.com/regent/regent/internal/policy/delivery"
+	"github.com/regent/regent/internal/policy/applying"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
@@ -30,7 +30,7 @@ var errOtherStore = errors.New("does not lead to the records of this cluster, as
 
 // Try logs in to each server of next, and looks for the records that have this identity. It asks one server
 // after the other, because an account may allow few connections.
-func (c *Connections) Try(ctx context.Context, next cred.Access, records policy.Identity, t *delivery.Trial) {
+func (c *Connections) Try(ctx context.Context, next cred.Access, records policy.Identity, t *applying.Trial) {
 	var silent []string
 	for _, server := range next.URLs() {
 		switch err := c.tryServer(ctx, next.At(server), records); {

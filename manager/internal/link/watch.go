@@ -15,8 +15,6 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/internal/async"
-	"github.com/regent/regent/internal/policy/address"
-	"github.com/regent/regent/internal/policy/detour"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/agent"
 	"github.com/regent/regent/manager/internal/roster"
@@ -103,7 +101,7 @@ func (w *Watch) moveTo(ctx context.Context, to string) {
 func (w *Watch) leave(ctx context.Context, conn *bus.Conn, bad, to string) {
 	limited, cancel := context.WithTimeout(ctx, w.Lease.TTL)
 	defer cancel()
-	for range detour.MoveTries {
+	for range MoveTries {
 		if d, ok := w.Conn.Access.InProcess.(*dialer); ok { // the connections of a former voter
 			d.wanted.Store(&to)
 		}
@@ -120,7 +118,7 @@ func (w *Watch) leave(ctx context.Context, conn *bus.Conn, bad, to string) {
 // Extras moves an extra connection that is alone on a bad server, until ctx ends. No renewal would show that fault,
 // but the node would answer no command.
 func (w *Watch) Extras(ctx context.Context) {
-	for bus.SleepToBeat(ctx, detour.ExtraCheck) {
+	for bus.SleepToBeat(ctx, ExtraCheck) {
 		for _, conn := range w.Conn.extra {
 			if bad := conn.NATS().ConnectedServerId(); w.isStranded(ctx, conn) {
 				w.Log.Warn("the NATS server for commands can't reach this node's other server: the node leaves it", "server", conn.NATS().ConnectedServerName())
@@ -134,7 +132,7 @@ func (w *Watch) isStranded(ctx context.Context, extra *bus.Conn) bool {
 	if id := extra.NATS().ConnectedServerId(); id == "" || id == w.Conn.NATS().ConnectedServerId() {
 		return false
 	}
-	for _, p := range detour.ExtraProbes(w.Lease) {
+	for _, p := range ExtraProbes(w.Lease) {
 		answers := false
 		if p.Read {
 			answers = w.answers(ctx, p)
@@ -251,9 +249,9 @@ func (w *Watch) ProbeVoters(ctx context.Context) error {
 	return nil
 }
 
-func (w *Watch) mixup(dialed embedded.Peer, reached string) address.Mixup {
+func (w *Watch) mixup(dialed embedded.Peer, reached string) Mixup {
 	now := w.Roster.Get()
-	m := address.Mixup{Founded: now.Fixed()}
+	m := Mixup{Founded: now.Fixed()}
 	m.Dialed, _, _ = net.SplitHostPort(dialed.ClusterAddr) // the roster has only valid addresses
 	for _, v := range w.Roster.Peers(now) {
 		if v.Name == reached {

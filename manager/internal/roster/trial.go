@@ -17,7 +17,7 @@ import (
 	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/listener"
-	"github.com/regent/regent/internal/policy/delivery"
+	"github.com/regent/regent/internal/policy/applying"
 	"github.com/regent/regent/internal/resolve"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/voters"
@@ -26,7 +26,7 @@ import (
 const tryDialMax = 2 * time.Second
 
 // Try does what a boot would do with the addresses of r, beside the roster of the running node.
-func (r *Roster) Try(ctx context.Context, running *Roster, t *delivery.Trial) {
+func (r *Roster) Try(ctx context.Context, running *Roster, t *applying.Trial) {
 	now := running.Get()
 	r.value.Store(&now) // a boot finds the voters on its disk
 	before, after := running.Seats(now), r.Seats(now)
@@ -34,7 +34,7 @@ func (r *Roster) Try(ctx context.Context, running *Roster, t *delivery.Trial) {
 		t.Refuse("%v", err)
 		return
 	}
-	found := make([]delivery.Trial, len(after))
+	found := make([]applying.Trial, len(after))
 	async.Each(after, func(i int, s voters.Seat) {
 		if s.Node == r.Self {
 			r.tryOwnSeat(ctx, s, running.listeners(ctx, before[i]), &found[i])
@@ -92,7 +92,7 @@ func (r *Roster) listeners(ctx context.Context, s voters.Seat) []string {
 }
 
 // tryOwnSeat opens the ports of the server for a moment. held has those that the running server will free.
-func (r *Roster) tryOwnSeat(ctx context.Context, s voters.Seat, held []string, t *delivery.Trial) {
+func (r *Roster) tryOwnSeat(ctx context.Context, s voters.Seat, held []string, t *applying.Trial) {
 	try := func(advertised, listen string, fromFlag bool) {
 		bind, err := r.BindAddress(ctx, listen, fromFlag)
 		if errors.Is(err, errNoAddress) {
@@ -109,7 +109,7 @@ func (r *Roster) tryOwnSeat(ctx context.Context, s voters.Seat, held []string, t
 		switch taken := errors.Is(err, syscall.EADDRINUSE); {
 		case err == nil, slices.ContainsFunc(held, func(own string) bool { return overlap(own, bind) }):
 			if !fromFlag && hostOf(bind) == hostOf(listen) && !net.ParseIP(hostOf(bind)).IsUnspecified() {
-				t.Listeners = append(t.Listeners, delivery.Listener{Node: s.Node, Address: advertised})
+				t.Listeners = append(t.Listeners, applying.Listener{Node: s.Node, Address: advertised})
 			}
 		case taken:
 			t.Refuse("another program listens at %s. Stop that program first, or choose another port", bind)
@@ -133,7 +133,7 @@ func overlap(a, b string) bool {
 }
 
 // tryOtherSeat asks who answers at the new addresses of another voter. An address that stays needs no answer: that voter may be down.
-func (r *Roster) tryOtherSeat(ctx context.Context, before, s voters.Seat, t *delivery.Trial) {
+func (r *Roster) tryOtherSeat(ctx context.Context, before, s voters.Seat, t *applying.Trial) {
 	try := func(old, addr string, whoAnswers func(context.Context, string) (node.Name, error)) {
 		if old == addr {
 			return
@@ -149,9 +149,9 @@ func (r *Roster) tryOtherSeat(ctx context.Context, before, s voters.Seat, t *del
 		defer cancel()
 		conn, err := resolve.Dial(ctx, addr)
 		if err != nil {
-			o := delivery.Objection{Cause: fmt.Sprintf("the voter %s does not answer at %s", s.Node, addr), Untried: true}
+			o := applying.Objection{Cause: fmt.Sprintf("the voter %s does not answer at %s", s.Node, addr), Untried: true}
 			if errors.Is(err, syscall.ECONNREFUSED) {
-				o.Awaits = delivery.Listener{Node: s.Node, Address: addr}
+				o.Awaits = applying.Listener{Node: s.Node, Address: addr}
 			}
 			t.Objections = append(t.Objections, o)
 			return

@@ -8,7 +8,7 @@ import (
 
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/policy/standby"
-	"github.com/regent/regent/manager/internal/sockets"
+	"github.com/regent/regent/internal/procinfo"
 	"github.com/regent/regent/manager/internal/workload"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
@@ -23,21 +23,21 @@ const portsEvery = 5 * time.Second
 type portWatch struct {
 	*Standbys
 	network string
-	seen    []sockets.Listener
+	seen    []procinfo.Listener
 	owned   map[policy.App]ownPorts
-	strays  map[policy.App][]sockets.Listener
+	strays  map[policy.App][]procinfo.Listener
 }
 
 // ownPorts is the last look at an app that runs here.
 type ownPorts struct {
 	pid   int
-	among []sockets.Listener // while these stay the same, nobody needs to read the app's open files again
+	among []procinfo.Listener // while these stay the same, nobody needs to read the app's open files again
 	bound standby.Bound
 }
 
 // WatchPorts notes where this node's apps listen, and names the programs that are in the way of the others, until ctx ends.
 func (s *Standbys) WatchPorts(ctx context.Context) {
-	w := portWatch{Standbys: s, network: sockets.Network()}
+	w := portWatch{Standbys: s, network: procinfo.Network()}
 	for async.Sleep(ctx, async.UntilBeat(portsEvery)) {
 		w.round(ctx)
 	}
@@ -47,7 +47,7 @@ func (w *portWatch) round(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, standby.ConnectMax) // for all writes
 	defer cancel()
 	st, c, lasting := w.Agent.Status(), w.Agent.Config(), sync.OnceValue(w.lastingListeners)
-	owned, strays := map[policy.App]ownPorts{}, map[policy.App][]sockets.Listener{}
+	owned, strays := map[policy.App]ownPorts{}, map[policy.App][]procinfo.Listener{}
 	for i := range st.Apps {
 		a := &st.Apps[i]
 		app, configured := c.App(a.Name)
@@ -72,17 +72,17 @@ func (w *portWatch) round(ctx context.Context) {
 }
 
 // lastingListeners leaves out those that are new since the last look, such as that of one transfer.
-func (w *portWatch) lastingListeners() []sockets.Listener {
-	before := map[sockets.Listener]bool{}
+func (w *portWatch) lastingListeners() []procinfo.Listener {
+	before := map[procinfo.Listener]bool{}
 	for _, l := range w.seen {
 		before[l] = true
 	}
-	w.seen = sockets.Listeners("/proc")
-	return slices.DeleteFunc(slices.Clone(w.seen), func(l sockets.Listener) bool { return !before[l] })
+	w.seen = procinfo.Listeners("/proc")
+	return slices.DeleteFunc(slices.Clone(w.seen), func(l procinfo.Listener) bool { return !before[l] })
 }
 
 // tell writes into the app's record where it listens. After a failure, the next round writes it.
-func (w *portWatch) tell(ctx context.Context, a *status.App, load workload.Workload, lasting []sockets.Listener) ownPorts {
+func (w *portWatch) tell(ctx context.Context, a *status.App, load workload.Workload, lasting []procinfo.Listener) ownPorts {
 	last, known := w.owned[a.Name]
 	if !known || last.pid != a.PID { // its sockets are still new
 		return ownPorts{pid: a.PID}
@@ -104,17 +104,17 @@ func (w *portWatch) tell(ctx context.Context, a *status.App, load workload.Workl
 }
 
 // findStrays returns the listeners that are in an app's way. While the app itself may be on this machine, it only keeps the known ones.
-func findStrays(bound standby.Bound, isElsewhere bool, all, known []sockets.Listener) (strays []sockets.Listener) {
+func findStrays(bound standby.Bound, isElsewhere bool, all, known []procinfo.Listener) (strays []procinfo.Listener) {
 	for _, l := range all {
 		if bound.Needs(socketOf(l)) && (isElsewhere || slices.Contains(known, l)) {
 			strays = append(strays, l)
 		}
 	}
-	return without(strays, sockets.HeldBy([]string{"self"}, strays)) // a Go program may listen on all its nodes
+	return without(strays, procinfo.HeldBy([]string{"self"}, strays)) // a Go program may listen on all its nodes
 }
 
-func (w *portWatch) remark(strays map[policy.App][]sockets.Listener) {
-	for _, apps := range []map[policy.App][]sockets.Listener{w.strays, strays} {
+func (w *portWatch) remark(strays map[policy.App][]procinfo.Listener) {
+	for _, apps := range []map[policy.App][]procinfo.Listener{w.strays, strays} {
 		for app := range apps {
 			if !slices.Equal(w.strays[app], strays[app]) {
 				w.Agent.Post(machine.Remarked{App: app, Kind: status.RemarkPortTaken, Text: standby.TakenText(socketsOf(strays[app]))})
@@ -124,15 +124,15 @@ func (w *portWatch) remark(strays map[policy.App][]sockets.Listener) {
 	w.strays = strays
 }
 
-func without(all, some []sockets.Listener) []sockets.Listener {
-	return slices.DeleteFunc(slices.Clone(all), func(l sockets.Listener) bool { return slices.Contains(some, l) })
+func without(all, some []procinfo.Listener) []procinfo.Listener {
+	return slices.DeleteFunc(slices.Clone(all), func(l procinfo.Listener) bool { return slices.Contains(some, l) })
 }
 
-func socketOf(l sockets.Listener) standby.Socket {
+func socketOf(l procinfo.Listener) standby.Socket {
 	return standby.Socket{Protocol: l.Protocol, Address: l.AddrPort}
 }
 
-func socketsOf(listeners []sockets.Listener) (all []standby.Socket) {
+func socketsOf(listeners []procinfo.Listener) (all []standby.Socket) {
 	for _, l := range listeners {
 		all = append(all, socketOf(l))
 	}

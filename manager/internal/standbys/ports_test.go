@@ -6,18 +6,18 @@ import (
 	"testing"
 
 	"github.com/regent/regent/internal/policy/standby"
-	"github.com/regent/regent/manager/internal/sockets"
+	"github.com/regent/regent/internal/procinfo"
 	"github.com/regent/regent/policy/node"
 )
 
 func TestTheAppItselfIsNoStray(t *testing.T) {
-	web := []sockets.Listener{{AddrPort: netip.MustParseAddrPort("0.0.0.0:80"), Protocol: "tcp"}}
-	ssh := []sockets.Listener{{AddrPort: netip.MustParseAddrPort("0.0.0.0:22"), Protocol: "tcp"}}
+	web := []procinfo.Listener{{AddrPort: netip.MustParseAddrPort("0.0.0.0:80"), Protocol: "tcp"}}
+	ssh := []procinfo.Listener{{AddrPort: netip.MustParseAddrPort("0.0.0.0:22"), Protocol: "tcp"}}
 	bound := standby.NewBound("n@a", "a", socketsOf(web), nil)
 	for name, c := range map[string]struct {
 		owner            node.Name
 		network          string
-		all, known, want []sockets.Listener
+		all, known, want []procinfo.Listener
 	}{
 		"another machine":             {"n@a", "b", slices.Concat(ssh, web), nil, web},
 		"the owner's machine":         {"n@a", "a", web, nil, nil},

@@ -12,9 +12,9 @@ import (
 
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/internal/async"
-	"github.com/regent/regent/internal/policy/phrase"
 	"github.com/regent/regent/internal/policy/rehearsal"
 	"github.com/regent/regent/internal/policy/standby"
+	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/agent"
 	"github.com/regent/regent/manager/internal/apps"
@@ -83,7 +83,7 @@ func (s *Standbys) WhyNotTakeOver(app policy.App) string {
 		return err.Error()
 	}
 	if failure := s.record(group[0]).Results[s.Self].Failure; failure != "" {
-		return fmt.Sprintf("it has failed its rehearsal: %s. %s", failure, phrase.AfterFailedRehearsal(app, s.Self))
+		return fmt.Sprintf("it has failed its rehearsal: %s. %s", failure, trouble.AfterFailedRehearsal(app, s.Self))
 	}
 	return ""
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/coreos/go-systemd/v22/dbus"
 
-	"github.com/regent/regent/manager/internal/packages"
+	"github.com/regent/regent/internal/procinfo"
 	"github.com/regent/regent/manager/internal/systemd"
 )
 
@@ -67,7 +67,7 @@ func Interruption(name string) string {
 	if markerOf(name) != nil {
 		return ""
 	}
-	if packages.MayBeInstalling() { // a start by hand could run half of the new files
+	if procinfo.MayBeInstalling() { // a start by hand could run half of the new files
 		return "down: its unit was stopped through systemd, as in an upgrade. The node waits until the packages are installed"
 	}
 	return fmt.Sprintf("down: its unit was stopped through systemd, as in an upgrade. The node waits for: systemctl start %s", name)

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/regent/regent/internal/disk"
-	"github.com/regent/regent/manager/internal/leftover"
+	"github.com/regent/regent/internal/procinfo"
 	"github.com/regent/regent/manager/internal/systemd"
 	"github.com/regent/regent/manager/run/samehost"
 )
@@ -49,7 +49,7 @@ func (s service) installGate(isJob bool) (state, error) {
 	}
 	path, text := dropInOf(s.Name), fmt.Sprintf(dropInFormat, s.Name, systemd.Gate.Of(s.Name), systemd.SliceOf(s.Name), systemd.Variables.Of(s.Name), bolt.Of(s.Name))
 	if isJob {
-		text += fmt.Sprintf(onceFormat, systemd.Condition.Of(s.Name)) + fmt.Sprintf(markFormat, leftover.MarkOf(s.Name))
+		text += fmt.Sprintf(onceFormat, systemd.Condition.Of(s.Name)) + fmt.Sprintf(markFormat, procinfo.MarkOf(s.Name))
 	}
 	if isJob || st.isOneshot() || st.load != "loaded" {
 		text += fmt.Sprintf(conditionFormat, systemd.Condition.Of(s.Name))

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/regent/regent/internal/async"
-	"github.com/regent/regent/manager/internal/packages"
+	"github.com/regent/regent/internal/procinfo"
 	"github.com/regent/regent/manager/internal/systemd"
 	"github.com/regent/regent/manager/run/samehost"
 )
@@ -40,7 +40,7 @@ func watch(ctx context.Context, name string, kind Kind, st *state, seen os.FileI
 // awaitReturn returns nil as soon as the unit runs again. If whoever has stopped the unit does not start it, awaitReturn does.
 func awaitReturn(ctx context.Context, name string, kind Kind, st *state) error {
 	defer systemd.StayAwake()()
-	for away := (absence{since: time.Now(), byPackage: packages.Installing()}); ; async.Sleep(ctx, 2*systemd.Tick) {
+	for away := (absence{since: time.Now(), byPackage: procinfo.Installing()}); ; async.Sleep(ctx, 2*systemd.Tick) {
 		s, err := look(ctx, name, *st)
 		if *st = s.state; ctx.Err() != nil {
 			return ctx.Err()
@@ -86,7 +86,7 @@ func look(ctx context.Context, name string, last state) (sight, error) {
 	s.runs = st.runsIn(samehost.Unit(name).Processes())
 	s.marked = markerOf(name) != nil
 	if !s.silent && !s.busy && !s.runs && !s.marked && s.active != "active" { // only a stopped unit waits for it, and /var may hang
-		s.installing = packages.Installing()
+		s.installing = procinfo.Installing()
 	}
 	return s, err
 }
@@ -116,7 +116,7 @@ func requirementsAreBack(ctx context.Context, name string, st state) (back bool)
 		}
 		return nil
 	})
-	return back && !packages.Installing()
+	return back && !procinfo.Installing()
 }
 
 // hurryNode tells the node of a shutdown. systemd would never do so if the unit is ordered after the node: it waits for the

@@ -18,7 +18,6 @@ import (
 	"github.com/regent/regent/manager/agent"
 	"github.com/regent/regent/manager/internal/link"
 	"github.com/regent/regent/manager/internal/roster"
-	"github.com/regent/regent/manager/internal/turns"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/voters"
@@ -48,7 +47,7 @@ type Settings struct {
 // Changes keeps the roster, the store and JetStream in agreement.
 type Changes struct {
 	Settings
-	looks   *turns.Turns // for the list of all streams and consumers, which an app can make large
+	looks   *async.Turns // for the list of all streams and consumers, which an app can make large
 	changed atomic.Bool  // the stored roster may have changed
 
 	// Only Run() uses these fields.
@@ -79,7 +78,7 @@ func (e *lastingError) note(log *slog.Logger, text string, err error, after time
 
 // Listen listens for changes of the voters, and for the questions of other nodes about them.
 func Listen(ctx context.Context, s Settings) (*Changes, error) {
-	v, nc, answers := &Changes{Settings: s, looks: turns.New()}, s.Store.NATS, turns.New() // a question can't wait for a look
+	v, nc, answers := &Changes{Settings: s, looks: async.NewTurns()}, s.Store.NATS, async.NewTurns() // a question can't wait for a look
 	s.Seat.nc.Store(nc)
 	_, noChanges := nc.Subscribe("regent."+string(s.Roster.Cluster)+".kv."+kv.RosterKey, func(*nats.Msg) { v.Reread() })
 	_, noQuestions := nc.Subscribe(s.Roster.Cluster.Voters(s.Roster.Self), func(question *nats.Msg) {
@@ -256,7 +255,7 @@ func (v *Changes) look(ctx context.Context, server *embedded.Server, asker strin
 	}
 	defer leave()
 	// Read the streams before and after the answers. An answer says nothing about a copy that was placed later.
-	before, err := turns.Do(ctx, v.looks, asker, server.Placements)
+	before, err := async.InTurn(ctx, v.looks, asker, server.Placements)
 	s := voters.State{Leader: node.Name(server.Leader()), Members: names(server.Members()), Up: append(names(server.Peers()), v.Roster.Self)}
 	answers := v.Roster.AskAll(ctx, v.Store.NATS, s.Up, roster.Question{Copies: true})
 	s.Empty, s.Partial = slices.DeleteFunc(slices.Clone(s.Up), func(n node.Name) bool { return !answers[n].Empty }), !server.HasHadLeader()
@@ -265,7 +264,7 @@ func (v *Changes) look(ctx context.Context, server *embedded.Server, asker strin
 		s.Up, s.Empty = union(s.Up, answered), union(s.Empty, lost)
 	}
 	s.WithQuorum = v.Roster.LastHeard().WithQuorum
-	placements, later := turns.Do(ctx, v.looks, asker, server.Placements)
+	placements, later := async.InTurn(ctx, v.looks, asker, server.Placements)
 	s.Joining = names(server.Joining()) // after the slow questions: a server that connects again must report again
 	id := v.Roster.Keys.Get().Identity()
 	owners := map[string]string{}

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/regent/regent/manager/internal/sockets"
+	"github.com/regent/regent/internal/procinfo"
 	"github.com/regent/regent/manager/run/samehost"
 )
 
@@ -21,15 +21,15 @@ func (w Workload) MayListen() bool {
 
 // Listeners returns those of the machine's listeners that the running app has, and would also need on another machine.
 // pid is the process of a command. The published ports of a project are Docker's, and Problems covers them.
-func (w Workload) Listeners(pid int, all []sockets.Listener) []sockets.Listener {
+func (w Workload) Listeners(pid int, all []procinfo.Listener) []procinfo.Listener {
 	_, sharesProcess := w.body.(inGo)
-	first, last := sockets.RandomPorts()
-	fixed := slices.DeleteFunc(slices.Clone(all), func(l sockets.Listener) bool {
+	first, last := procinfo.RandomPorts()
+	fixed := slices.DeleteFunc(slices.Clone(all), func(l procinfo.Listener) bool {
 		isChecked := l.Port() == portOf(w.def.Checks.Ready) || l.Port() == portOf(w.def.Checks.Health)
 		mayBeRandom := first <= l.Port() && l.Port() <= last
 		return !isChecked && (sharesProcess || mayBeRandom)
 	})
-	return sockets.HeldBy(w.processes(pid), fixed)
+	return procinfo.HeldBy(w.processes(pid), fixed)
 }
 
 // processesMax limits the work for an app with many workers. They mostly have the sockets of their parent.

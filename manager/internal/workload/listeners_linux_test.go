@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/regent/regent/manager/internal/sockets"
+	"github.com/regent/regent/internal/procinfo"
 	"github.com/regent/regent/manager/run"
 )
 
@@ -33,8 +33,8 @@ func TestWhichListenersAreTheAppsOwn(t *testing.T) {
 		if c.inGo {
 			d.InGo = func() run.Application { return nil }
 		}
-		own := Of(d).Listeners(c.pid, sockets.Listeners("/proc"))
-		if slices.ContainsFunc(own, func(l sockets.Listener) bool { return l.String() == address }) != c.want {
+		own := Of(d).Listeners(c.pid, procinfo.Listeners("/proc"))
+		if slices.ContainsFunc(own, func(l procinfo.Listener) bool { return l.String() == address }) != c.want {
 			t.Errorf("%s: got %v", name, own)
 		}
 	}

@@ -9,11 +9,11 @@ import (
 	"os"
 	"syscall"
 
+	"github.com/regent/regent/internal/procinfo"
 	"github.com/regent/regent/manager/internal/compose"
 	"github.com/regent/regent/manager/internal/systemd"
 	"github.com/regent/regent/manager/internal/unit"
 	"github.com/regent/regent/manager/run"
-	"github.com/regent/regent/manager/run/internal/replaced"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/checkup"
@@ -102,7 +102,7 @@ func (programBody) keep(ctx context.Context, k UnitKeeper) { k.Keep(ctx) }
 func (programBody) mayRun() bool                     { return false }
 func (programBody) allowsShortcuts() bool            { return true }
 func (programBody) sealed() samehost.Unit            { return "" }
-func (programBody) processes(c *child) []int         { return replaced.Family(c.group.PGID) }
+func (programBody) processes(c *child) []int         { return procinfo.Family(c.group.PGID) }
 func (programBody) leftProcesses(c *child) bool      { return c.leftProcesses() }
 func (programBody) stillStops(c *child) bool         { return c.groupAlive() }
 func (programBody) stopError(*os.ProcessState) error { return nil }

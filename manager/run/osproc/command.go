@@ -15,7 +15,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/regent/regent/manager/internal/leftover"
+	"github.com/regent/regent/internal/procinfo"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/checkup"
@@ -102,7 +102,7 @@ type execCall struct {
 	IDs  []int // of the user, the main group and further groups; empty: keep the node's user
 
 	Limits  helperLimits
-	Mark    leftover.Mark // of a job
+	Mark    procinfo.Mark // of a job
 	StandIn standIn       // if set, the helper runs it and no program
 }
 

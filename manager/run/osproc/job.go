@@ -8,20 +8,20 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/async"
-	"github.com/regent/regent/manager/internal/leftover"
+	"github.com/regent/regent/internal/procinfo"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/samehost"
 )
 
 // markOf returns 0 unless the start is the run of a job.
-func (c Command) markOf(s run.Start) leftover.Mark {
+func (c Command) markOf(s run.Start) procinfo.Mark {
 	switch {
 	case s.Due.IsZero():
 		return 0
 	case c.Unit != "":
-		return leftover.MarkOf(c.Unit)
+		return procinfo.MarkOf(c.Unit)
 	}
-	return leftover.MarkOf(s.Cluster + " " + string(s.Node) + " " + string(s.App))
+	return procinfo.MarkOf(s.Cluster + " " + string(s.Node) + " " + string(s.App))
 }
 
 // cgroupOf returns the cgroup of the run's work, or "".
@@ -60,8 +60,8 @@ func (r *Runner) awaitLeftovers(i *run.Instance, s run.Start, c *child) (unfinis
 	}
 	exited, cgroup := time.Now(), r.Command.cgroupOf(c)
 	every := min(time.Second, r.Command.StopTimeout/2)
-	verdict, looked := leftover.Work, time.Time{}
-	var before []leftover.Process
+	verdict, looked := procinfo.Work, time.Time{}
+	var before []procinfo.Leftover
 	waitWhile(func() bool {
 		inside := c.leftProcesses()
 		outside, _ := r.Command.markOf(s).Fetch(cgroup)                       // followLogins warns
@@ -69,13 +69,13 @@ func (r *Runner) awaitLeftovers(i *run.Instance, s run.Start, c *child) (unfinis
 			return false
 		}
 		if time.Since(looked) >= every {
-			now := leftover.Look(cgroup)
-			verdict, before, looked = leftover.Judge(before, now, c.group.PGID), now, time.Now()
+			now := procinfo.Leftovers(cgroup)
+			verdict, before, looked = procinfo.Judge(before, now, c.group.PGID), now, time.Now()
 		}
 		if outside { // su still waits for its child
-			verdict = leftover.Work
+			verdict = procinfo.Work
 		}
-		return i.Ending().Err() == nil && verdict != leftover.IdleAgents && time.Since(exited) < r.Command.StopTimeout
+		return i.Ending().Err() == nil && verdict != procinfo.IdleAgents && time.Since(exited) < r.Command.StopTimeout
 	})
-	return unfinished && verdict == leftover.Work
+	return unfinished && verdict == procinfo.Work
 }

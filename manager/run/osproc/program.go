@@ -5,9 +5,8 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/async"
-	"github.com/regent/regent/manager/internal/packages"
+	"github.com/regent/regent/internal/procinfo"
 	"github.com/regent/regent/manager/run"
-	"github.com/regent/regent/manager/run/internal/replaced"
 )
 
 const programEvery = 5 * time.Second
@@ -15,8 +14,8 @@ const programEvery = 5 * time.Second
 // watchProgram tells the instance whether its program has been replaced on disk. The first looks come early, to see the
 // original files. Nobody waits for it, because the disk may hang.
 func watchProgram(i *run.Instance, b body, c *child) {
-	var w replaced.Watcher
-	upgrade := replaced.Upgrade{Runs: packages.Installing}
+	var w procinfo.ProgramWatcher
+	upgrade := procinfo.Upgrade{Runs: procinfo.Installing}
 	look := func() string { return w.Look(b.processes(c)) }
 	for pause := 10 * time.Millisecond; !async.ReceiveWithin(context.Background(), c.exited, pause) && i.Ending().Err() == nil; pause = min(10*pause, programEvery) {
 		i.MarkReplaced(upgrade.Filter(look))

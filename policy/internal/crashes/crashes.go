@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/regent/regent/internal/policy/rerun"
+	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/internal/clock"
 	"github.com/regent/regent/policy/status"
@@ -20,7 +20,7 @@ type State struct {
 	upSince   clock.Instant   // see Healthy; 0: the app is not
 	unhealthy int             // how many of the latest crashes in a row were failed health checks
 
-	streak    rerun.Streak
+	streak    trouble.ShortRuns
 	rerunning bool // see Rerunning
 
 	series  series

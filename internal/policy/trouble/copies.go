@@ -1,0 +1,44 @@
+package trouble
+
+import (
+	"fmt"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
+)
+
+// HasDatabase says what a database means for an app with the key "copy_every".
+func HasDatabase(kind, path string) string {
+	return fmt.Sprintf("its data has a %s database (%s), and a copy of a running database may not open", kind, path)
+}
+
+// ToChooseDatabaseCopies follows HasDatabase.
+const ToChooseDatabaseCopies = "Planned moves are safe, but if its machine is lost, the app waits. " +
+	"To keep it so, add database_copies: wait. To fail over to such a copy, add database_copies: use"
+
+// MayNotOpen warns of a start on an incomplete copy.
+func MayNotOpen(kind string) string {
+	return fmt.Sprintf("its %s database was copied while it ran, and may not open", kind)
+}
+
+// Copier says who copies the data of an app to its standbys.
+type Copier int
+
+// The copiers.
+const (
+	ByUser Copier = iota
+	ByRegent
+)
+
+// MoveWithoutLoss is the advice for an app whose move would lose data.
+func MoveWithoutLoss(by Copier) string {
+	if by == ByRegent {
+		return "A move loses nothing while the app runs and its copies work. To see what is wrong, run: regent status"
+	}
+	return "To move an app without a loss, give it the key copy_every. Or stop it, copy its data, drain its node, and start it"
+}
+
+// ToMoveData is the advice for an app that stays with its data.
+func ToMoveData(by Copier, app policy.App, to node.Name) string {
+	return fmt.Sprintf("%s. To accept the loss, run: regent takeover %s --to %s --lose-data", MoveWithoutLoss(by), app, to)
+}

@@ -1,0 +1,5 @@
+//go:build !linux
+
+package procinfo
+
+func isLocked(string) bool { return false }

@@ -1,0 +1,2 @@
+// Package procinfo knows the processes of this machine, from /proc.
+package procinfo

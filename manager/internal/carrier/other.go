@@ -1,8 +1,0 @@
-//go:build !linux
-
-package carrier
-
-import "context"
-
-// Watch does nothing on this system.
-func Watch(context.Context) {}

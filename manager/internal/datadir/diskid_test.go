@@ -1,0 +1,58 @@
+//go:build unix
+
+package datadir
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/regent/regent/policy"
+)
+
+func TestIDStaysWithItsDirectory(t *testing.T) {
+	dir, copied := t.TempDir(), filepath.Join(t.TempDir(), "copy")
+	id := DiskID(dir, "n1@a")
+	if again := DiskID(dir, "n1@a"); again != id {
+		t.Errorf("%s, and after a restart %s", id, again)
+	}
+	if err := os.CopyFS(copied, os.DirFS(dir)); err != nil {
+		t.Fatal(err)
+	}
+	if DiskID(copied, "n1@a") == id {
+		t.Error("a copy of the directory has the same ID")
+	}
+	if DiskID(dir, "n2@b") == id {
+		t.Error("another node has the same ID")
+	}
+	missing := filepath.Join(dir, "missing")
+	if first := DiskID(missing, "n1@a"); DiskID(missing, "n1@a") == first {
+		t.Error("two processes share an ID that no file keeps")
+	}
+}
+
+func TestCopyKnowsItsOriginal(t *testing.T) {
+	copyOf := func(dir string) string {
+		copied := filepath.Join(t.TempDir(), "copy")
+		if err := os.CopyFS(copied, os.DirFS(dir)); err != nil {
+			t.Fatal(err)
+		}
+		return copied
+	}
+	boots := func(dir, node string, want policy.DiskID) policy.DiskID {
+		t.Helper()
+		id := DiskID(dir, node)
+		for range 2 {
+			if got := OriginalDiskID(dir, node, id); got != want {
+				t.Errorf("the original is %q, want %q", got, want)
+			}
+		}
+		return id
+	}
+	first := t.TempDir()
+	id := boots(first, "n1@a", "")
+	second := copyOf(first)
+	id = boots(second, "n1@a", id)
+	boots(copyOf(second), "n1@a", id)
+	boots(copyOf(second), "n2@b", "")
+}

@@ -1,0 +1,70 @@
+package keys
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/regent/regent/policy/access"
+)
+
+// This file decides which logins and certificates end soon, and says so.
+
+// expiryWarning is how long before its end a login or a certificate is a trouble.
+const expiryWarning = 14 * 24 * time.Hour
+
+// expiry is a login or a certificate.
+type expiry struct {
+	What string // such as "the certificate FILE"
+	Ends time.Time
+}
+
+// IsDue reports whether the item has ended, or ends soon. The zero time is never.
+func (i expiry) IsDue(now time.Time) bool { return !i.Ends.IsZero() && i.Ends.Sub(now) < expiryWarning }
+
+// Text says when the item ends.
+func (i expiry) Text(now time.Time) string {
+	verb := "expires"
+	if !now.Before(i.Ends) {
+		verb = "has expired"
+	}
+	return fmt.Sprintf("%s %s on %s", i.What, verb, i.Ends.UTC().Format("2006-01-02 at 15:04 MST"))
+}
+
+// namedMax keeps the advice within the size of a remark.
+const namedMax = 3
+
+// expiryRemark returns the text of a status.Remark about the items that are due, or "".
+func expiryRemark(now time.Time, items []expiry, advice string) string {
+	var texts []string
+	for _, i := range slices.SortedStableFunc(slices.Values(items), func(a, b expiry) int { return a.Ends.Compare(b.Ends) }) {
+		if i.IsDue(now) && len(texts) < namedMax && !slices.Contains(texts, i.Text(now)) {
+			texts = append(texts, i.Text(now))
+		}
+	}
+	if len(texts) == 0 {
+		return ""
+	}
+	return strings.Join(texts, ", and ") + ". " + advice
+}
+
+// askServers reports whether a node should fetch the certificates of its servers again. An open connection keeps showing
+// the old one. due says that one of them ends soon, so that somebody may be replacing it.
+func askServers(sinceLast time.Duration, due, reconnected bool) bool {
+	return reconnected || sinceLast >= 5*time.Minute || due && sinceLast >= 15*time.Second
+}
+
+// expiringLogins returns a sentence for each name whose last valid login ends soon. A login that has ended is no longer listed.
+func expiringLogins(now time.Time, all access.Logins, servers access.Servers) (texts []string) {
+	valid := slices.DeleteFunc(slices.Clone(all), func(l access.Login) bool { return servers.Check(l, now) != nil })
+	for _, l := range valid {
+		outlasts := func(other access.Login) bool {
+			return strings.EqualFold(other.Name, l.Name) && (other.Expires.IsZero() || other.Expires.After(l.Expires))
+		}
+		if item := (expiry{"the login of " + l.Name, l.Expires}); item.IsDue(now) && !slices.ContainsFunc(valid, outlasts) {
+			texts = append(texts, item.Text(now))
+		}
+	}
+	return texts
+}

@@ -1,0 +1,122 @@
+package keys
+
+import (
+	"context"
+	"crypto/x509"
+	"encoding/pem"
+	"maps"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/regent/regent/bus"
+	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/policy/status"
+)
+
+// This file reads when the logins and certificates of a node end. decide.go judges them.
+
+const readEvery = 5 * time.Second
+
+// Servers are the servers of an external NATS.
+type Servers interface {
+	// Chains returns the verified chains of certificates, by the name of each server that answers. It is empty without TLS.
+	Chains(context.Context) map[string][][]*x509.Certificate
+	// Reconnects grows with each new connection of the node.
+	Reconnects() uint64
+}
+
+// ExpiryWatch has what one node uses.
+type ExpiryWatch struct {
+	Login   cred.Access
+	Page    string  // the file with the certificate of the page; empty: none
+	Servers Servers // nil: the voters' certificates never end
+	Remark  func(kind status.RemarkKind, text string)
+}
+
+// Run keeps the node's remarks current until ctx ends.
+func (w ExpiryWatch) Run(ctx context.Context) {
+	if w.Servers == nil && w.Page == "" {
+		return
+	}
+	var ofServers []expiry
+	var askedAt time.Time
+	var reconnects uint64
+	said := map[status.RemarkKind]string{}
+	say := func(kind status.RemarkKind, items []expiry, advice string) {
+		if text := expiryRemark(time.Now(), items, advice); text != said[kind] {
+			said[kind] = text
+			w.Remark(kind, text)
+		}
+	}
+	for {
+		say(status.RemarkLoginExpires, w.logins(), "Replace the file. The node needs no restart")
+		say(status.RemarkCertificateExpires, w.files(), "Replace the file. The node needs no restart")
+		if w.Servers != nil {
+			count := w.Servers.Reconnects()
+			if askServers(time.Since(askedAt), said[status.RemarkServerCertificate] != "", count != reconnects) {
+				askedAt, reconnects = time.Now(), count
+				if chains := w.Servers.Chains(ctx); len(chains) > 0 { // an expired certificate lets nobody in
+					ofServers = itemsOf(chains)
+				}
+			}
+			say(status.RemarkServerCertificate, ofServers, "Replace that certificate, and reload the servers")
+		}
+		if !bus.SleepToBeat(ctx, readEvery) {
+			return
+		}
+	}
+}
+
+func (w ExpiryWatch) logins() []expiry {
+	grant, _, _ := cred.ReadRole(w.Login)
+	file := w.Login.Creds
+	if file == "" {
+		file = w.Login.NKey
+	}
+	return []expiry{{What: "the login in " + file, Ends: grant.Expires}}
+}
+
+func (w ExpiryWatch) files() (items []expiry) {
+	if chain := certificatesIn(w.Login.Cert); len(chain) > 0 {
+		items = append(items, expiry{What: "the client certificate " + w.Login.Cert, Ends: slices.MinFunc(chain, byEnd).NotAfter})
+	}
+	if all := certificatesIn(w.Login.CA); len(all) > 0 { // an old CA may stay beside its successor; itemsOf sees which one is in use
+		items = append(items, expiry{What: "the CA certificate " + w.Login.CA, Ends: slices.MaxFunc(all, byEnd).NotAfter})
+	}
+	if chain := certificatesIn(w.Page); len(chain) > 0 {
+		items = append(items, expiry{What: "the page's certificate " + w.Page, Ends: slices.MinFunc(chain, byEnd).NotAfter})
+	}
+	return items
+}
+
+// itemsOf returns for each server the certificate that ends first, in the chain that lasts longest.
+func itemsOf(servers map[string][][]*x509.Certificate) (items []expiry) {
+	for _, name := range slices.Sorted(maps.Keys(servers)) {
+		var best expiry
+		for _, chain := range servers[name] {
+			first := slices.MinFunc(chain, byEnd)
+			item := expiry{What: "the certificate of NATS server " + name, Ends: first.NotAfter}
+			if first != chain[0] {
+				item.What = "the CA behind the NATS servers' certificates"
+			}
+			if item.Ends.After(best.Ends) {
+				best = item
+			}
+		}
+		items = append(items, best)
+	}
+	return items
+}
+
+func byEnd(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }
+
+func certificatesIn(file string) (all []*x509.Certificate) {
+	text, _ := os.ReadFile(file) // a file that can't be read has no date
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		if c, err := x509.ParseCertificate(block.Bytes); err == nil {
+			all = append(all, c)
+		}
+	}
+	return all
+}

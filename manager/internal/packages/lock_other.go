@@ -1,5 +1,0 @@
-//go:build !linux
-
-package packages
-
-func isLocked(string) bool { return false }

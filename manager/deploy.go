@@ -12,7 +12,7 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// How does a node with Options.FollowDeployments change the cluster's specification? Package deploy decides.
+// How does a node with Options.FollowDeployments change the cluster's specification? Package applying decides.
 
 const (
 	deployPause    = 250 * time.Millisecond // between two looks at the status

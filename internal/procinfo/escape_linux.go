@@ -34,7 +34,7 @@ func (m Mark) escaped() (all []escapee, err error) {
 	for _, pattern := range logins {
 		sessions, _ := filepath.Glob(pattern)
 		for _, session := range sessions {
-			for _, pid := range processesIn(session) {
+			for _, pid := range PIDsIn(session + "/cgroup.procs") {
 				slack, refused := os.ReadFile(procFile(pid, "timerslack_ns"))
 				if strings.TrimSpace(string(slack)) == strconv.Itoa(int(m)) {
 					all = append(all, escapee{pid, session})
@@ -106,16 +106,4 @@ func (m Mark) End(stuck func(pid int)) {
 			stuck(all[0].pid)
 		}
 	}
-}
-
-func procFile(pid int, name string) string { return "/proc/" + strconv.Itoa(pid) + "/" + name }
-
-func processesIn(cgroup string) (pids []int) {
-	text, _ := os.ReadFile(cgroup + "/cgroup.procs")
-	for word := range strings.FieldsSeq(string(text)) {
-		if pid, _ := strconv.Atoi(word); pid > 0 { // a process of another PID namespace is 0
-			pids = append(pids, pid)
-		}
-	}
-	return pids
 }

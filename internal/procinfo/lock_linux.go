@@ -7,6 +7,8 @@ import (
 	"os"
 	"strings"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
 // isLocked reports whether another process has locked the file for writing.
@@ -26,12 +28,16 @@ func isListed(path string) bool {
 	if syscall.Stat(path, &file) != nil {
 		return false
 	}
-	table, _ := os.ReadFile("/proc/locks") // without it, no lock is known
 	inode := fmt.Sprintf(":%d", file.Ino)
-	for line := range strings.Lines(string(table)) {
+	for line := range strings.Lines(read("/proc/locks")) { // without it, no lock is known
 		if fields := strings.Fields(line); len(fields) > 5 && fields[3] == "WRITE" && strings.HasSuffix(fields[5], inode) {
 			return true
 		}
 	}
 	return false
+}
+
+// HasLock reports whether any process has a lock of any kind on this file.
+func HasLock(device, inode uint64) bool {
+	return strings.Contains(read("/proc/locks"), fmt.Sprintf(" %02x:%02x:%d ", unix.Major(device), unix.Minor(device), inode))
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path"
-	"strconv"
 	"strings"
 )
 
@@ -31,7 +30,7 @@ type file struct {
 func (w *ProgramWatcher) Look(pids []int) (found string) {
 	known := map[int]process{}
 	for _, pid := range pids[:min(len(pids), processesMax)] {
-		dir := fmt.Sprintf("/proc/%d/", pid)
+		dir := procFile(pid, "")
 		image, err := os.Stat(dir + "exe")
 		if err != nil {
 			continue
@@ -61,8 +60,7 @@ func filesOf(dir string) (files []file) {
 	if name, deleted := strings.CutSuffix(exe, " (deleted)"); deleted {
 		files = append(files, file{path: name})
 	}
-	line, _ := os.ReadFile(dir + "cmdline")
-	args := strings.Split(string(line), "\x00")
+	args := strings.Split(read(dir+"cmdline"), "\x00")
 	for i, name := range append([]string{exe}, args[:min(len(args), 3)]...) { // an interpreter may have one option
 		if !path.IsAbs(name) {
 			continue
@@ -89,11 +87,7 @@ func isScript(name string) bool {
 func Family(pid int) []int {
 	all := []int{pid}
 	for i := 0; i < len(all) && len(all) < processesMax; i++ {
-		children, _ := os.ReadFile(fmt.Sprintf("/proc/%d/task/%[1]d/children", all[i]))
-		for word := range strings.FieldsSeq(string(children)) {
-			child, _ := strconv.Atoi(word)
-			all = append(all, child)
-		}
+		all = append(all, PIDsIn(fmt.Sprintf("/proc/%d/task/%[1]d/children", all[i]))...)
 	}
 	return all
 }

@@ -3,7 +3,9 @@ package procinfo
 import (
 	"bufio"
 	"encoding/binary"
+	"errors"
 	"fmt"
+	"io/fs"
 	"net/netip"
 	"os"
 	"slices"
@@ -17,13 +19,13 @@ import (
 type Listener struct {
 	netip.AddrPort
 	Protocol string // tcp or udp
-	inode    string
+	inode    uint64
 }
 
-// Listeners returns those of the network in which a process lives. dir is /proc, or the process's directory there.
-func Listeners(dir string) (all []Listener) {
+// Listeners returns those of the network in which a process lives.
+func Listeners(pid int) (all []Listener) {
 	for _, table := range []string{"tcp", "tcp6", "udp", "udp6"} {
-		all = append(all, readTable(table[:3], dir+"/net/"+table)...)
+		all = append(all, readTable(table[:3], procFile(pid, "net/"+table))...)
 	}
 	return all
 }
@@ -45,7 +47,8 @@ func readTable(protocol, path string) (all []Listener) {
 			return all
 		case fields[3] == waits:
 			if local := parseAddress(fields[1]); local.IsValid() && local.Port() > 0 {
-				all = append(all, Listener{local, protocol, fields[9]})
+				inode, _ := strconv.ParseUint(fields[9], 10, 64)
+				all = append(all, Listener{local, protocol, inode})
 			}
 		}
 	}
@@ -65,37 +68,84 @@ func parseAddress(text string) netip.AddrPort {
 }
 
 // HeldBy returns the listeners that one of these processes has open.
-func HeldBy(pids []string, all []Listener) (held []Listener) {
-	left := map[string]Listener{}
+func HeldBy(pids []int, all []Listener) (held []Listener) {
+	left := map[uint64]Listener{}
 	for _, l := range all {
-		left["socket:["+l.inode+"]"] = l
+		left[l.inode] = l
 	}
 	for _, pid := range pids {
 		if len(left) == 0 {
 			break
 		}
-		files, _ := os.ReadDir("/proc/" + pid + "/fd")
+		files, _ := OpenFiles(pid)
 		for _, file := range files {
-			target, _ := os.Readlink("/proc/" + pid + "/fd/" + file.Name())
-			if l, ok := left[target]; ok {
+			if l, ok := left[file.Socket]; ok && file.Socket != 0 {
 				held = append(held, l)
-				delete(left, target)
+				delete(left, file.Socket)
 			}
 		}
 	}
 	return held
 }
 
-// Network returns a text that two processes share if they compete for the same ports.
-func Network() string {
-	boot, _ := os.ReadFile("/proc/sys/kernel/random/boot_id")
-	namespace, _ := os.Readlink("/proc/self/ns/net")
-	return strings.TrimSpace(string(boot)) + " " + namespace
+// OpenFile is one descriptor of a process.
+type OpenFile struct {
+	FD     int
+	Socket uint64 // the inode, or 0 if the file is no socket
 }
+
+// OpenFiles returns an error if it could not see all files. A file or a process that has gone is no error.
+func OpenFiles(pid int) (all []OpenFile, hidden error) {
+	note := func(err error) {
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			hidden = err
+		}
+	}
+	descriptors, err := Descriptors(pid)
+	note(err)
+	for _, fd := range descriptors {
+		target, err := os.Readlink(procFile(pid, "fd/"+strconv.Itoa(fd)))
+		note(err)
+		file := OpenFile{FD: fd}
+		_, _ = fmt.Sscanf(target, "socket:[%d]", &file.Socket)
+		all = append(all, file)
+	}
+	return all, hidden
+}
+
+// HasSocket reports whether a process has a socket with one of these inodes open.
+func HasSocket(pid int, inodes map[uint64]bool) bool {
+	files, _ := OpenFiles(pid)
+	return slices.ContainsFunc(files, func(f OpenFile) bool { return f.Socket != 0 && inodes[f.Socket] })
+}
+
+// UnixSocket is a line of the table unix in proc_net(5).
+type UnixSocket struct {
+	Inode             uint64
+	Listens, Datagram bool
+	Path              string // up to its first blank
+}
+
+// UnixSockets returns those of the network in which a process lives.
+func UnixSockets(pid int) (all []UnixSocket) {
+	const acceptsConnections, datagram = "00010000", "0002"
+	for line := range strings.Lines(read(procFile(pid, "net/unix"))) {
+		f := append(strings.Fields(line), "") // a socket may have no path
+		if len(f) < 8 {
+			continue
+		}
+		if inode, err := strconv.ParseUint(f[6], 10, 64); err == nil {
+			all = append(all, UnixSocket{inode, f[3] == acceptsConnections, f[4] == datagram, f[7]})
+		}
+	}
+	return all
+}
+
+// Network returns a text that two processes share if they compete for the same ports.
+func Network() string { return BootID() + " " + Namespace(Self, "net") }
 
 // RandomPorts returns the range from which the kernel serves a program that asks for any port. Both are 0 if it does not tell.
 func RandomPorts() (first, last uint16) {
-	text, _ := os.ReadFile("/proc/sys/net/ipv4/ip_local_port_range")
-	_, _ = fmt.Sscan(string(text), &first, &last)
+	_, _ = fmt.Sscan(Sysctl("net/ipv4/ip_local_port_range"), &first, &last)
 	return first, last
 }

@@ -113,7 +113,7 @@ var libraries = map[string][]string{
 	"github.com/mdlayher/netlink":    {"manager/internal/floatingip"},
 	"github.com/vishvananda/netlink": {"manager/internal/link", "manager/internal/compose", "manager/internal/floatingip", "manager/internal/cutoff"},
 	"github.com/vishvananda/netns":   {"manager/internal/cutoff"},
-	"github.com/prometheus/procfs":   {"manager/internal/cutoff"},
+	"github.com/prometheus/procfs":   {"internal/procinfo"},
 	"golang.org/x/net/icmp":          {"manager/internal/cutoff"},
 	"golang.org/x/net/ipv4":          {"manager/internal/cutoff"},
 	"golang.org/x/net/ipv6":          {"manager/internal/cutoff"},

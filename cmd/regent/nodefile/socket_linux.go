@@ -6,12 +6,14 @@ import (
 	"io"
 	"net"
 	"os"
-	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/internal/procinfo"
 )
 
 // A node also offers its file at an abstract socket. No cleaner can remove that, and no environment moves it.
@@ -52,8 +54,12 @@ func isOwn(conn net.Conn) (own bool) {
 
 // offered returns the files of the nodes in a scope, or of all nodes if the scope is empty.
 func offered(scope string) (files []File) {
-	table, _ := os.ReadFile("/proc/net/unix")
-	names := regexp.MustCompile(socketPrefix()+scope+`\S+`).FindAllString(string(table), -1)
+	var names []string
+	for _, s := range procinfo.UnixSockets(procinfo.Self) {
+		if strings.HasPrefix(s.Path, socketPrefix()+scope) {
+			names = append(names, s.Path)
+		}
+	}
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
 		conn, err := net.Dial("unix", name)
 		if err != nil {

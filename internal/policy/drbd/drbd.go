@@ -3,7 +3,6 @@ package drbd
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 )
 
@@ -24,29 +23,6 @@ type State struct {
 	Connection     string
 	Disk, PeerDisk string
 	Synced         string // the whole percent of a resync
-}
-
-var (
-	entry  = regexp.MustCompile(`^ *(\d+): cs:(\S+)(?: ro:\S+ ds:(\w+)/(\w+))?`)
-	synced = regexp.MustCompile(`sync'ed: *(\d+)`)
-)
-
-// ParseStates reads /proc/drbd, and returns the states by the names of their devices.
-func ParseStates(text string) map[string]State {
-	states := map[string]State{}
-	var name string
-	for line := range strings.Lines(text) {
-		if found := entry.FindStringSubmatch(line); found != nil {
-			name = "drbd" + found[1]
-			states[name] = State{Connection: found[2], Disk: found[3], PeerDisk: found[4]}
-		}
-		if found := synced.FindStringSubmatch(line); found != nil {
-			s := states[name]
-			s.Synced = found[1]
-			states[name] = s
-		}
-	}
-	return states
 }
 
 // lack says why one side may miss writes. It is empty if both are current, or if the state is unknown.

@@ -6,30 +6,18 @@ import (
 	"testing"
 )
 
-const procDRBD = `version: 8.4.11 (api:1/proto:86-101)
-srcversion: 0123456789ABCDEF0123456
- 0: cs:Connected ro:Primary/Secondary ds:UpToDate/UpToDate C r-----
-    ns:8 nr:0 dw:8 dr:0 al:1 bm:0 lo:0 pe:0 ua:0 ap:0 ep:1 wo:f oos:0
- 1: cs:SyncSource ro:Primary/Secondary ds:UpToDate/Inconsistent C r-----
-    ns:8 nr:0 dw:8 dr:0 al:1 bm:0 lo:0 pe:0 ua:0 ap:0 ep:1 wo:f oos:8000
-	[>....................] sync'ed:  7.7% (8000/8200)K
-	finish: 0:01:10 speed: 100 (100) K/sec
- 2: cs:WFConnection ro:Secondary/Unknown ds:UpToDate/DUnknown C r-----
- 3: cs:StandAlone ro:Primary/Unknown ds:UpToDate/Outdated   r-----
- 4: cs:Connected ro:Primary/Secondary ds:UpToDate/Diskless C r-----
- 5: cs:Connected ro:Secondary/Primary ds:Diskless/UpToDate C r-----
- 6: cs:Unconfigured
- 7: cs:Connected ro:Secondary/Secondary ds:Inconsistent/Inconsistent C r-----
- 8: cs:NetworkFailure ro:Primary/Unknown ds:UpToDate/DUnknown C r-----
-
-1000: cs:VerifyS ro:Primary/Secondary ds:UpToDate/UpToDate C r-----
-	[>....................] verified:  7.7% (8000/8200)K
-`
-
 func TestADeviceIsBehindUnlessBothDisksAreCurrent(t *testing.T) {
-	states := ParseStates(procDRBD)
-	if len(states) != 10 {
-		t.Fatalf("got %v", states)
+	states := map[string]State{
+		"drbd0":    {"Connected", "UpToDate", "UpToDate", ""},
+		"drbd1":    {"SyncSource", "UpToDate", "Inconsistent", "7"},
+		"drbd2":    {"WFConnection", "UpToDate", "DUnknown", ""},
+		"drbd3":    {"StandAlone", "UpToDate", "Outdated", ""},
+		"drbd4":    {"Connected", "UpToDate", "Diskless", ""},
+		"drbd5":    {"Connected", "Diskless", "UpToDate", ""},
+		"drbd6":    {"Unconfigured", "", "", ""},
+		"drbd7":    {"Connected", "Inconsistent", "Inconsistent", ""},
+		"drbd8":    {"NetworkFailure", "UpToDate", "DUnknown", ""},
+		"drbd1000": {"VerifyS", "UpToDate", "UpToDate", ""},
 	}
 	for name, lack := range map[string]string{
 		"drbd0":    "",

@@ -95,7 +95,7 @@ func (m Model) findPorts(all []Container, before []procinfo.Listener) error {
 	for _, name := range m.names() {
 		for _, p := range m.Services[name].Ports {
 			isOwn := func(f forward) bool { return f.Protocol == p.Protocol && f.Port == p.number() }
-			if m.Services[name].NetworkMode != "host" && slices.ContainsFunc(before, p.collides) && !slices.ContainsFunc(own, isOwn) && slices.ContainsFunc(procinfo.Listeners("/proc"), p.collides) {
+			if m.Services[name].NetworkMode != "host" && slices.ContainsFunc(before, p.collides) && !slices.ContainsFunc(own, isOwn) && slices.ContainsFunc(procinfo.Listeners(procinfo.Self), p.collides) {
 				errs = append(errs, fmt.Errorf("the port %d/%s of the service %s is in use. Stop the program that has it. To find that, run: ss --%[2]s -lpn sport = :%[1]d", p.number(), p.Protocol, name))
 			}
 		}

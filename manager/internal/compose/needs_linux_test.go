@@ -33,8 +33,8 @@ func TestAPublishedPortMustBeFree(t *testing.T) {
 		"protocol: tcp, host_ip: 127.0.0.2": "", "protocol: tcp, host_ip: '::'": "", "protocol: sctp": "",
 	} {
 		m := modelOf(t, "{name: web, services: {shop: {ports: [{published: '"+number+"', "+keys+"}]}}}")
-		says(t, keys, m.findPorts(nil, procinfo.Listeners("/proc")), want)
-		says(t, "the project has the port itself", m.findPorts([]Container{own}, procinfo.Listeners("/proc")), "")
+		says(t, keys, m.findPorts(nil, procinfo.Listeners(procinfo.Self)), want)
+		says(t, "the project has the port itself", m.findPorts([]Container{own}, procinfo.Listeners(procinfo.Self)), "")
 		says(t, "a container has just started", m.findPorts(nil, nil), "")
 	}
 }
@@ -59,7 +59,7 @@ func TestEveryLackOfAProjectIsNamed(t *testing.T) {
 	number := strconv.Itoa(int(taken.Port()))
 	m := modelOf(t, "{name: web, services: {a: {image: one, ports: [{published: '"+number+"', protocol: tcp}]}, "+
 		"b: {image: two, devices: [{source: /dev/no-x}, {source: /dev/no-y}]}}, secrets: {key: {file: /no-key}}, networks: {n: {name: front, external: true}}}")
-	err := m.findLacks(t.Context(), newFakeDaemon(t, nil).Daemon, nil, procinfo.Listeners("/proc"))
+	err := m.findLacks(t.Context(), newFakeDaemon(t, nil).Daemon, nil, procinfo.Listeners(procinfo.Self))
 	for _, want := range []string{"image one", "image two", "port " + number, "/dev/no-x", "/dev/no-y", "/no-key", "network front"} {
 		says(t, want, err, want)
 	}
@@ -128,7 +128,7 @@ func TestWhichUDPClientsGetANewWay(t *testing.T) {
 
 func TestALoopbackPortMakesNoServer(t *testing.T) {
 	_, local := listen(t)
-	if got := openPorts([]string{strconv.Itoa(os.Getpid())}); slices.ContainsFunc(got, func(l procinfo.Listener) bool { return l.AddrPort == local }) {
+	if got := openPorts([]int{os.Getpid()}); slices.ContainsFunc(got, func(l procinfo.Listener) bool { return l.AddrPort == local }) {
 		t.Errorf("the open ports are %v", got)
 	}
 }

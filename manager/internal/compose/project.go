@@ -72,7 +72,7 @@ func (p Project) Examine(ctx context.Context, d Daemon) (Model, error) {
 	}
 	var before []procinfo.Listener
 	if m.publishesPorts() { // the kernel needs milliseconds for the list
-		before = procinfo.Listeners("/proc") // before the containers, and again after them: see findPorts
+		before = procinfo.Listeners(procinfo.Self) // before the containers, and again after them: see findPorts
 	}
 	all, err := d.Containers(ctx, m)
 	if err != nil {

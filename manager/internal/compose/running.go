@@ -5,9 +5,10 @@ package compose
 import (
 	"context"
 	"fmt"
-	"os"
 	"regexp"
 	"slices"
+
+	"github.com/regent/regent/internal/procinfo"
 )
 
 // firstOnly matches the command lines of s6-overlay and systemd, which exit unless they are process 1.
@@ -28,14 +29,9 @@ func (m Model) checkRunning(ctx context.Context, d Daemon, all []Container) erro
 		case t.hasFailed() && !d.WasSignalled(ctx, c, c.State.StartedAt): // the node may be stopping the project
 			return fmt.Errorf("the service %s has ended with the exit code %d. That would be a crash of the whole app. "+
 				"Let it exit with 0, or move it to an inactive profile. If it won't fail again, run: docker start %s", name, t.code, c.Name)
-		case c.State.Status == "running" && m.AddsInit(name) && firstOnly.Match(commandLine(c.State.Pid)):
+		case c.State.Status == "running" && m.AddsInit(name) && firstOnly.MatchString(procinfo.CommandLine(c.State.Pid)):
 			return fmt.Errorf("the program of the service %s must be process 1, but regent would add an init. Give the service init: false", name)
 		}
 	}
 	return nil
-}
-
-func commandLine(pid int) []byte {
-	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
-	return text
 }

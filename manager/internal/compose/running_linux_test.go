@@ -4,6 +4,8 @@ import (
 	"os/exec"
 	"testing"
 	"time"
+
+	"github.com/regent/regent/internal/procinfo"
 )
 
 func TestARunningProjectThatCouldNotRunAsAnAppIsRefused(t *testing.T) {
@@ -11,7 +13,7 @@ func TestARunningProjectThatCouldNotRunAsAnAppIsRefused(t *testing.T) {
 	s6.Args[0] = "/package/admin/s6/command/s6-svscan"
 	must(t, s6.Start())
 	t.Cleanup(func() { _, _ = s6.Process.Kill(), s6.Wait() })
-	for len(commandLine(s6.Process.Pid)) == 0 { // the kernel sets it late in an exec
+	for len(procinfo.CommandLine(s6.Process.Pid)) == 0 { // the kernel sets it late in an exec
 		time.Sleep(time.Millisecond)
 	}
 	for _, c := range []struct {

@@ -14,11 +14,11 @@ import (
 )
 
 // openPorts returns the sockets on which these processes of one container accept packets from outside.
-func openPorts(pids []string) []procinfo.Listener {
+func openPorts(pids []int) []procinfo.Listener {
 	if len(pids) == 0 {
 		return nil
 	}
-	open := slices.DeleteFunc(procinfo.Listeners("/proc/"+pids[0]), func(l procinfo.Listener) bool { return l.Addr().IsLoopback() })
+	open := slices.DeleteFunc(procinfo.Listeners(pids[0]), func(l procinfo.Listener) bool { return l.Addr().IsLoopback() })
 	return procinfo.HeldBy(pids, open)
 }
 

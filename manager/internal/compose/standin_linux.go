@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"os"
 	"runtime"
 	"slices"
@@ -18,6 +19,7 @@ import (
 
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/disk"
+	"github.com/regent/regent/internal/procinfo"
 	"github.com/regent/regent/manager/internal/systemd"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy/status"
@@ -151,8 +153,9 @@ func (r *instance) processes() []int {
 
 // isForeign reports whether a process lives outside the slice.
 func (r *instance) isForeign(pid int) bool {
-	cgroups, err := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid))
-	return pid <= 0 || err == nil && !strings.Contains(string(cgroups), r.spec.Slice)
+	cgroups, err := procinfo.Cgroups(pid)
+	isInSlice := func(path string) bool { return strings.Contains(path, r.spec.Slice) }
+	return pid <= 0 || err == nil && !slices.ContainsFunc(slices.Collect(maps.Values(cgroups)), isInSlice)
 }
 
 func (r *instance) running() []Container {

@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -269,8 +268,8 @@ func (w *watch) listens(c Container, p purpose) bool {
 	if !p.needed && !p.onHost && len(exposed) == 0 {
 		return false
 	}
-	pids, _ := os.ReadFile(string(w.cgroup("docker-"+c.ID+".scope")) + "/cgroup.procs")
-	return p.listens || slices.ContainsFunc(openPorts(strings.Fields(string(pids))), func(l procinfo.Listener) bool {
+	pids := procinfo.PIDsIn(string(w.cgroup("docker-"+c.ID+".scope")) + "/cgroup.procs")
+	return p.listens || slices.ContainsFunc(openPorts(pids), func(l procinfo.Listener) bool {
 		_, known := exposed[fmt.Sprint(l.Port(), "/", l.Protocol)]
 		return p.servesOn(socket{port: l.Port(), udp: l.Protocol == "udp", exposed: known})
 	})

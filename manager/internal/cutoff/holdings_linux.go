@@ -3,79 +3,52 @@ package cutoff
 // What does the kernel keep for a frozen app?
 
 import (
-	"errors"
-	"fmt"
-	"io/fs"
 	"net"
 	"os"
 	"slices"
-	"strconv"
-	"strings"
 	"syscall"
 
-	"github.com/prometheus/procfs"
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netns"
-)
 
-func dirOf(pid int) string { return "/proc/" + strconv.Itoa(pid) }
+	"github.com/regent/regent/internal/procinfo"
+)
 
 func holdingsOf(pids []int) holdings {
 	h := holdings{sockets: map[uint64]bool{}, containers: oneOfEachNetwork(pids)}
 	local := unixSockets(append([]int{os.Getpid()}, h.containers...))
 	for _, pid := range pids {
-		h.addFiles(dirOf(pid), local)
+		h.addFiles(pid, local)
 	}
 	return h
 }
 
 // addFiles ignores the sockets that programs use for their logs. Another Unix connection may lead to a proxy or a database.
-func (h *holdings) addFiles(process string, local map[uint64]procfs.NetUNIXType) {
-	files, err := os.ReadDir(process + "/fd")
-	h.assumeWorstIf(err)
-	for _, file := range files {
-		target, err := os.Readlink(process + "/fd/" + file.Name())
-		h.assumeWorstIf(err)
-		var inode uint64
-		if _, err := fmt.Sscanf(target, "socket:[%d]", &inode); err != nil {
-			h.matter = h.matter || isLocked(process+"/fdinfo/"+file.Name())
-			continue
-		}
-		kind, isUnix := local[inode]
-		isOutput := file.Name() == "1" || file.Name() == "2"
-		if !isUnix || kind != syscall.SOCK_DGRAM && !isOutput {
-			h.matter = true
-			h.sockets[inode] = true
-		}
-	}
-}
-
-// assumeWorstIf is for a node that is not root. It can't look into a program that has capabilities.
-func (h *holdings) assumeWorstIf(err error) {
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+func (h *holdings) addFiles(pid int, local map[uint64]procinfo.UnixSocket) {
+	files, err := procinfo.OpenFiles(pid)
+	if err != nil { // a node that is not root can't look into a program that has capabilities
 		h.matter = true
 	}
+	for _, file := range files {
+		if file.Socket == 0 {
+			h.matter = h.matter || procinfo.HoldsLock(pid, file.FD)
+			continue
+		}
+		socket, isUnix := local[file.Socket]
+		isOutput := file.FD == 1 || file.FD == 2
+		if !isUnix || !socket.Datagram && !isOutput {
+			h.matter = true
+			h.sockets[file.Socket] = true
+		}
+	}
 }
 
-func isLocked(fdinfo string) bool {
-	text, _ := os.ReadFile(fdinfo)
-	return strings.Contains(string(text), "\nlock:")
-}
-
-// unixSockets returns the type of each Unix socket in the networks of these processes, by inode.
-func unixSockets(pids []int) map[uint64]procfs.NetUNIXType {
-	all := map[uint64]procfs.NetUNIXType{}
+// unixSockets returns the Unix sockets in the networks of these processes, by inode.
+func unixSockets(pids []int) map[uint64]procinfo.UnixSocket {
+	all := map[uint64]procinfo.UnixSocket{}
 	for _, pid := range pids {
-		proc, err := procfs.NewFS(dirOf(pid))
-		if err != nil {
-			continue
-		}
-		table, err := proc.NetUNIX()
-		if err != nil {
-			continue
-		}
-		for _, row := range table.Rows {
-			all[row.Inode] = row.Type
+		for _, s := range procinfo.UnixSockets(pid) {
+			all[s.Inode] = s
 		}
 	}
 	return all
@@ -83,11 +56,9 @@ func unixSockets(pids []int) map[uint64]procfs.NetUNIXType {
 
 // oneOfEachNetwork returns a process for each network namespace but that of the node.
 func oneOfEachNetwork(pids []int) (found []int) {
-	own, _ := os.Readlink(dirOf(os.Getpid()) + "/ns/net")
-	seen := map[string]bool{own: true}
+	seen := map[string]bool{"": true, procinfo.Namespace(os.Getpid(), "net"): true}
 	for _, pid := range pids {
-		network, err := os.Readlink(dirOf(pid) + "/ns/net")
-		if err == nil && !seen[network] {
+		if network := procinfo.Namespace(pid, "net"); !seen[network] {
 			seen[network] = true
 			found = append(found, pid)
 		}

@@ -4,13 +4,13 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/internal/procinfo"
 )
 
 const (
@@ -66,8 +66,8 @@ func (a *address) announce() error {
 
 // routerFlag is as in the kernel's own answers. Hosts drop a gateway whose advertisement lacks the flag.
 func (a *address) routerFlag() byte {
-	text, err := os.ReadFile("/proc/sys/net/ipv6/conf/" + a.link.Attrs().Name + "/forwarding")
-	if err != nil || strings.TrimSpace(string(text)) == "0" {
+	forwarding := procinfo.Sysctl("net/ipv6/conf/" + a.link.Attrs().Name + "/forwarding")
+	if forwarding == "" || forwarding == "0" {
 		return 0
 	}
 	return flagRouter

@@ -1,15 +1,13 @@
 package leaseclock
 
 import (
-	"fmt"
-	"os"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/internal/procinfo"
 	"github.com/regent/regent/internal/slew"
 )
 
@@ -62,9 +60,6 @@ func (c *clock) now() time.Duration {
 // setBack is how far a time namespace sets the time since boot back. Now undoes that, or it could be negative:
 // the raw clock may be minutes behind CLOCK_BOOTTIME.
 var setBack = sync.OnceValue(func() time.Duration {
-	offsets, _ := os.ReadFile("/proc/self/timens_offsets")
-	_, line, _ := strings.Cut(string(offsets), "boottime")
-	var seconds int64
-	_, _ = fmt.Sscan(line, &seconds)
-	return time.Duration(max(-seconds, 0)) * time.Second
+	offset, _ := procinfo.BootOffset()
+	return (max(-offset, 0) + time.Second - 1).Truncate(time.Second) // rounded up
 })

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sync/singleflight"
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/internal/procinfo"
 	"github.com/regent/regent/manager/internal/lacks"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy/config"
@@ -201,7 +202,7 @@ func (v volume) refuseListed(tags map[string]string) error {
 		return fmt.Errorf("%s or %s is in %s, so a standby could mount the disk. Remove it there, and run: systemctl daemon-reload", v.Device, v.Path, file)
 	}
 	for line := range strings.Lines(readText("/etc/fstab")) {
-		if words := strings.Fields(line); len(words) > 1 && words[0][0] != '#' && (isOurs(unescape(words[0])) || isOurs(unescape(words[1]))) {
+		if words := strings.Fields(line); len(words) > 1 && words[0][0] != '#' && (isOurs(procinfo.Unescape(words[0])) || isOurs(procinfo.Unescape(words[1]))) {
 			return listedIn("/etc/fstab")
 		}
 	}

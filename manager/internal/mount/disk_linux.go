@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/internal/procinfo"
 	"github.com/regent/regent/policy/config"
 )
 
@@ -130,7 +131,7 @@ func (d *disk) open(mounts []entry) {
 	}
 }
 
-func mountIDOfFile(f *os.File) int { return self().mountIDOf(fmt.Sprint(f.Fd())) }
+func mountIDOfFile(f *os.File) int { return procinfo.MountOf(os.Getpid(), int(f.Fd())) }
 
 func (d *disk) close() {
 	_ = d.root.Close()
@@ -209,7 +210,7 @@ func (d *disk) save() error {
 
 // makeReadOnly returns only an error that another attempt may cure.
 func (d *disk) makeReadOnly() error {
-	if err := unix.Mount("", self().file(fmt.Sprint("fd/", d.root.Fd())), "", unix.MS_REMOUNT|unix.MS_RDONLY, ""); errors.Is(err, unix.EBUSY) {
+	if err := unix.Mount("", fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), d.root.Fd()), "", unix.MS_REMOUNT|unix.MS_RDONLY, ""); errors.Is(err, unix.EBUSY) {
 		return errors.New("it is busy: a file is still open for writing")
 	}
 	return nil
@@ -249,6 +250,6 @@ func (d *disk) users() []process {
 	}
 	return slices.DeleteFunc(otherProcesses(), func(p process) bool {
 		// The search of another helper touches this disk for a moment.
-		return len(mounts) == 0 || !p.uses(mounts) && !p.hasAny(sockets) || readText(p.file("cmdline")) == processName+"\x00"
+		return len(mounts) == 0 || !p.uses(mounts) && !p.hasAny(sockets) || procinfo.CommandLine(int(p)) == processName+"\x00"
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/regent/regent/internal/policy/drbd"
+	"github.com/regent/regent/internal/procinfo"
 	"github.com/regent/regent/policy/config"
 )
 
@@ -20,10 +21,10 @@ func DRBDDevices() (all drbd.Devices) {
 	if len(dirs) == 0 {
 		return nil
 	}
-	states := drbd.ParseStates(readText("/proc/drbd"))
+	states := procinfo.DRBDStates()
 	for _, dir := range dirs {
 		name := filepath.Base(dir)
-		all = append(all, drbd.Device{Name: name, State: states[name]})
+		all = append(all, drbd.Device{Name: name, State: drbd.State(states[name])})
 	}
 	return all
 }

@@ -19,7 +19,7 @@ import (
 
 // Lookout finds disks that the kernel of this machine holds for somebody other than regent. The zero value is ready.
 type Lookout struct {
-	table    string
+	table    []entry
 	searched time.Time
 	tagged   map[string]*question[string] // the files of devices that are named by a tag. A search may read all disks of the machine
 	bare     map[string]*question[bool]   // by the file of a device: it has no file system
@@ -60,7 +60,7 @@ func (l *Lookout) Foreign(disks map[policy.App][]config.Mount) map[policy.App]st
 	if l.tagged == nil {
 		l.tagged, l.bare = map[string]*question[string]{}, map[string]*question[bool]{}
 	}
-	if table := readText(self().file("mountinfo")); table != l.table || time.Since(l.searched) > searchEvery {
+	if table := self().mounts(); !slices.Equal(table, l.table) || time.Since(l.searched) > searchEvery {
 		l.table, l.searched = table, time.Now()
 	}
 	before := records(anyRecord) // before the table, or the mount of a helper that ends meanwhile would have no record

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/procinfo"
 	"github.com/regent/regent/manager/internal/leaseclock"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy/config"
@@ -237,7 +238,7 @@ func (h *helper) prepare(v volume, claimed time.Time) error {
 		}
 	}
 	err := v.emptyCache()
-	if err == nil && v.mayGetLateWrite(readText("/proc/sys/kernel/osrelease")) {
+	if err == nil && v.mayGetLateWrite(procinfo.Sysctl("kernel/osrelease")) {
 		for time.Since(claimed) < lateUnmountMax && h.mayWrite() {
 			time.Sleep(tick)
 		}

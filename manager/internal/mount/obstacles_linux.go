@@ -15,6 +15,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/internal/procinfo"
 )
 
 // lower returns the mounts below the disk and below its copies, each after its parent. It leaves out a mount that
@@ -62,10 +64,10 @@ func detach(e entry, lower []entry) error {
 	}
 	defer func() { _ = unix.Close(fd) }()
 	name := strconv.Itoa(fd)
-	if id := self().mountIDOf(name); !slices.ContainsFunc(lower, func(l entry) bool { return l.id == id && l.path == e.path }) {
+	if id := procinfo.MountOf(os.Getpid(), fd); !slices.ContainsFunc(lower, func(l entry) bool { return l.id == id && l.path == e.path }) {
 		return nil
 	}
-	err = e.seenBy.inNamespace(self().file("fd"), func() error {
+	err = e.seenBy.inNamespace(fmt.Sprintf("/proc/%d/fd", os.Getpid()), func() error {
 		// Without this, the unmount of a recursive bind mount of /dev would also remove the real /dev/pts.
 		if err := unix.Mount("", name, "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
 			return err
@@ -78,16 +80,16 @@ func detach(e entry, lower []entry) error {
 	return err
 }
 
-// socketsOn returns the sockets that are bound to a file on one of the mounts, in the form of their links in /proc.
+// socketsOn returns the inodes of the sockets that are bound to a file on one of the mounts.
 // Such a socket keeps the mount busy, even if its file is deleted.
-func socketsOn(mounts []entry) map[string]bool {
-	found, seen := map[string]bool{}, map[string]bool{"": true}
+func socketsOn(mounts []entry) map[uint64]bool {
+	found, seen := map[uint64]bool{}, map[string]bool{"": true}
 	for _, p := range otherProcesses() {
-		if ns, _ := os.Readlink(p.file("ns/net")); !seen[ns] && len(mounts) > 0 {
+		if ns := procinfo.Namespace(int(p), "net"); !seen[ns] && len(mounts) > 0 {
 			seen[ns] = true
 			for inode, device := range p.boundSockets() {
 				if slices.ContainsFunc(mounts, func(e entry) bool { return e.device == device }) {
-					found[fmt.Sprintf("socket:[%d]", inode)] = true
+					found[uint64(inode)] = true
 				}
 			}
 		}
@@ -99,7 +101,7 @@ func socketsOn(mounts []entry) map[string]bool {
 func (p process) boundSockets() map[uint32]uint64 {
 	var fd int
 	if onSpareThread(func() error {
-		ns, err := os.Open(p.file("ns/net"))
+		ns, err := os.Open(fmt.Sprintf("/proc/%d/ns/net", int(p)))
 		if err != nil {
 			return err
 		}
@@ -140,16 +142,9 @@ func (p process) boundSockets() map[uint32]uint64 {
 	return devices
 }
 
-// hasAny reports whether one of the descriptors of the process has such a link.
-func (p process) hasAny(links map[string]bool) bool {
-	if len(links) == 0 {
-		return false
-	}
-	descriptors, _ := os.ReadDir(p.file("fd"))
-	return slices.ContainsFunc(descriptors, func(fd os.DirEntry) bool {
-		link, _ := os.Readlink(p.file("fd/" + fd.Name()))
-		return links[link]
-	})
+// hasAny reports whether the process has one of these sockets open.
+func (p process) hasAny(sockets map[uint64]bool) bool {
+	return len(sockets) > 0 && procinfo.HasSocket(int(p), sockets)
 }
 
 // obstacle names a use of the disk that belongs to no process, or returns nil.
@@ -160,12 +155,13 @@ func (d *disk) obstacle() error {
 			return fmt.Errorf("the loop device /dev/%s uses %s", strings.Split(file, "/")[3], image)
 		}
 	}
-	for _, list := range []struct{ file, use string }{{"/proc/swaps", " is in use as swap space"}, {"/proc/fs/nfs/exports", " is exported with NFS"}} {
-		for line := range strings.Lines(readText(list.file)) {
-			if words := strings.Fields(line); len(words) > 0 && d.Contains(unescape(words[0])) {
-				return errors.New(unescape(words[0]) + list.use)
-			}
-		}
+	swaps := procinfo.Swaps()
+	if i := slices.IndexFunc(swaps, d.Contains); i >= 0 {
+		return errors.New(swaps[i] + " is in use as swap space")
+	}
+	exports := procinfo.Exports()
+	if i := slices.IndexFunc(exports, d.Contains); i >= 0 {
+		return errors.New(exports[i] + " is exported with NFS")
 	}
 	table := allMounts()
 	own := d.mountsIn(table)
@@ -174,7 +170,7 @@ func (d *disk) obstacle() error {
 		if !d.has(e) && slices.ContainsFunc(own, func(o entry) bool { return o.id == e.parent }) {
 			return fmt.Errorf("%s is mounted on %s", e.source, e.path)
 		}
-		if !d.has(e) && strings.Contains(unescape(e.options), "dir="+d.Path+"/") {
+		if !d.has(e) && strings.Contains(e.options, "dir="+d.Path+"/") {
 			return fmt.Errorf("the overlay on %s uses it", e.path)
 		}
 	}

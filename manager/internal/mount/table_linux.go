@@ -4,12 +4,11 @@ import (
 	"cmp"
 	"fmt"
 	"os"
-	"regexp"
 	"runtime"
-	"strconv"
-	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/internal/procinfo"
 )
 
 // entry is one mount, as one process sees it.
@@ -26,33 +25,25 @@ type process int
 
 func self() process { return process(os.Getpid()) }
 
-func (p process) file(name string) string { return fmt.Sprintf("/proc/%d/%s", int(p), name) }
+func (p process) root() string { return fmt.Sprintf("/proc/%d/root", int(p)) }
 
 func (p process) String() string {
-	return fmt.Sprintf("%s (process %d)", strings.TrimSpace(readText(p.file("comm"))), int(p))
+	return fmt.Sprintf("%s (process %d)", procinfo.Name(int(p)), int(p))
 }
 
-func (p process) namespace() string {
-	name, _ := os.Readlink(p.file("ns/mnt"))
-	return name
-}
+func (p process) namespace() string { return procinfo.Namespace(int(p), "mnt") }
 
 func (p process) mounts() (all []entry) {
-	for line := range strings.Lines(readText(p.file("mountinfo"))) {
-		head, tail, _ := strings.Cut(line, " - ")
-		if h, t := strings.Split(head, " "), strings.Split(tail, " "); len(h) > 4 && len(t) > 2 {
-			id, _ := strconv.Atoi(h[0])
-			parent, _ := strconv.Atoi(h[1])
-			all = append(all, entry{p, id, parent, parseDevice(h[2]), unescape(h[4]), unescape(t[1]), strings.TrimSpace(t[2])})
-		}
+	for _, m := range procinfo.Mounts(int(p)) {
+		all = append(all, entry{p, m.ID, m.Parent, parseDevice(m.Device), m.Path, m.Source, m.Options})
 	}
 	return all
 }
 
 func otherProcesses() (all []process) {
-	files, _ := os.ReadDir("/proc")
-	for _, f := range files {
-		if pid, err := strconv.Atoi(f.Name()); err == nil && process(pid) != self() {
+	pids, _ := procinfo.All()
+	for _, pid := range pids {
+		if process(pid) != self() {
 			all = append(all, process(pid))
 		}
 	}
@@ -71,7 +62,7 @@ func allMounts() []entry {
 }
 
 // reachablePath leads to the mount point from any namespace.
-func (e entry) reachablePath() string { return e.seenBy.file("root") + e.path }
+func (e entry) reachablePath() string { return e.seenBy.root() + e.path }
 
 // unmount is never lazy, and leaves a mount alone that covers this one.
 func (e entry) unmount() error {
@@ -81,7 +72,7 @@ func (e entry) unmount() error {
 	if e.seenBy == self() {
 		return unix.Unmount(e.path, unix.UMOUNT_NOFOLLOW)
 	}
-	if err := e.seenBy.inNamespace(e.seenBy.file("root"), func() error { return unix.Unmount("."+e.path, unix.UMOUNT_NOFOLLOW) }); err != nil {
+	if err := e.seenBy.inNamespace(e.seenBy.root(), func() error { return unix.Unmount("."+e.path, unix.UMOUNT_NOFOLLOW) }); err != nil {
 		return fmt.Errorf("%v has a copy of the mount: %w", e.seenBy, err)
 	}
 	return nil
@@ -89,7 +80,7 @@ func (e entry) unmount() error {
 
 // inNamespace calls f in the mount namespace of the process, and in a directory that is named from outside.
 func (p process) inNamespace(directory string, f func() error) error {
-	ns, nsErr := os.Open(p.file("ns/mnt"))
+	ns, nsErr := os.Open(fmt.Sprintf("/proc/%d/ns/mnt", int(p)))
 	dir, dirErr := os.Open(directory)
 	defer func() { _, _ = ns.Close(), dir.Close() }()
 	return onSpareThread(func() error {
@@ -125,32 +116,23 @@ func mountIDOfPath(path string) int {
 		return -1
 	}
 	defer func() { _ = unix.Close(fd) }()
-	return self().mountIDOf(strconv.Itoa(fd))
-}
-
-func (p process) mountIDOf(descriptor string) int {
-	id := -1
-	_, rest, _ := strings.Cut(readText(p.file("fdinfo/"+descriptor)), "mnt_id:")
-	_, _ = fmt.Sscan(rest, &id)
-	return id
+	return procinfo.MountOf(os.Getpid(), fd)
 }
 
 // uses reports whether the process has its directory, an open file or a mapped file on one of the mounts.
 func (p process) uses(mounts []entry) bool {
-	ids := map[int]bool{mountIDOfPath(p.file("cwd")): true, mountIDOfPath(p.file("root")): true}
-	descriptors, _ := os.ReadDir(p.file("fdinfo"))
+	ids := map[int]bool{mountIDOfPath(fmt.Sprintf("/proc/%d/cwd", int(p))): true, mountIDOfPath(p.root()): true}
+	descriptors, _ := procinfo.Descriptors(int(p))
 	for _, fd := range descriptors {
-		ids[p.mountIDOf(fd.Name())] = true
+		ids[procinfo.MountOf(int(p), fd)] = true
 	}
 	delete(ids, -1)
-	devices := map[string]bool{}
-	for line := range strings.Lines(readText(p.file("maps"))) {
-		if words := strings.SplitN(line, " ", 5); len(words) == 5 {
-			devices[words[3]] = true
-		}
+	devices := map[uint64]bool{}
+	for _, m := range procinfo.Mappings(int(p)) {
+		devices[m.Dev] = true
 	}
 	for _, e := range mounts {
-		if ids[e.id] || e.device != 0 && devices[fmt.Sprintf("%02x:%02x", unix.Major(e.device), unix.Minor(e.device))] {
+		if ids[e.id] || e.device != 0 && devices[e.device] {
 			return true
 		}
 	}
@@ -161,16 +143,6 @@ func parseDevice(text string) uint64 {
 	var major, minor uint32
 	_, _ = fmt.Sscanf(text, "%d:%d", &major, &minor)
 	return unix.Mkdev(major, minor)
-}
-
-var octal = regexp.MustCompile(`\\[0-3][0-7][0-7]`)
-
-// unescape decodes a field of mountinfo or fstab.
-func unescape(field string) string {
-	return octal.ReplaceAllStringFunc(field, func(code string) string {
-		n, _ := strconv.ParseUint(code[1:], 8, 8)
-		return string([]byte{byte(n)})
-	})
 }
 
 func readText(path string) string {

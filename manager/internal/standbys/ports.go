@@ -77,7 +77,7 @@ func (w *portWatch) lastingListeners() []procinfo.Listener {
 	for _, l := range w.seen {
 		before[l] = true
 	}
-	w.seen = procinfo.Listeners("/proc")
+	w.seen = procinfo.Listeners(procinfo.Self)
 	return slices.DeleteFunc(slices.Clone(w.seen), func(l procinfo.Listener) bool { return !before[l] })
 }
 
@@ -110,7 +110,7 @@ func findStrays(bound standby.Bound, isElsewhere bool, all, known []procinfo.Lis
 			strays = append(strays, l)
 		}
 	}
-	return without(strays, procinfo.HeldBy([]string{"self"}, strays)) // a Go program may listen on all its nodes
+	return without(strays, procinfo.HeldBy([]int{procinfo.Self}, strays)) // a Go program may listen on all its nodes
 }
 
 func (w *portWatch) remark(strays map[policy.App][]procinfo.Listener) {

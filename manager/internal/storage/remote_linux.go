@@ -2,11 +2,12 @@ package storage
 
 import (
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/internal/procinfo"
 )
 
 // remoteTypes has the file systems that several machines mount at once. Nobody can tell that of FUSE, so it counts.
@@ -20,17 +21,14 @@ func (o *opened) isRemote() bool {
 	if o.root != nil && unix.Statfs(o.root.Name(), &fs) == nil && slices.Contains(usualTypes, uint32(fs.Type)) {
 		return false
 	}
-	mounts, _ := os.ReadFile("/proc/self/mountinfo")
-	return isRemote(string(mounts), o.device)
+	return isRemote(procinfo.Mounts(procinfo.Self), o.device)
 }
 
-func isRemote(mountinfo string, device uint64) bool {
+func isRemote(mounts []procinfo.Mount, device uint64) bool {
 	number := fmt.Sprintf("%d:%d", unix.Major(device), unix.Minor(device))
-	for line := range strings.Lines(mountinfo) {
-		mount, source, _ := strings.Cut(line, " - ")
-		if fields := strings.Fields(mount); len(fields) > 2 && fields[2] == number {
-			kind, _, _ := strings.Cut(source, " ")
-			kind, _, _ = strings.Cut(kind, ".")
+	for _, m := range mounts {
+		if m.Device == number {
+			kind, _, _ := strings.Cut(m.Type, ".")
 			return slices.Contains(remoteTypes, kind)
 		}
 	}

@@ -1,7 +1,6 @@
 package systemd
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +8,8 @@ import (
 	"path/filepath"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/internal/procinfo"
 )
 
 // Drop-ins and running units have these paths in their text, and they outlive an upgrade of regent. So the paths must stay.
@@ -85,6 +86,5 @@ func MayBeInUse(name string) bool {
 	if err := unix.Stat(InUse.Of(name), &file); err != nil {
 		return !os.IsNotExist(err)
 	}
-	locks, _ := os.ReadFile("/proc/locks")
-	return bytes.Contains(locks, fmt.Appendf(nil, " %02x:%02x:%d ", unix.Major(uint64(file.Dev)), unix.Minor(uint64(file.Dev)), file.Ino))
+	return procinfo.HasLock(uint64(file.Dev), file.Ino)
 }

@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"time"
 
@@ -15,6 +14,7 @@ import (
 
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/disk"
+	"github.com/regent/regent/internal/procinfo"
 	"github.com/regent/regent/manager/internal/systemd"
 	"github.com/regent/regent/manager/run/samehost"
 )
@@ -119,9 +119,8 @@ func (st state) endWorkers(ctx context.Context) error {
 		return nil
 	}
 	_ = filepath.WalkDir(st.cgroup, func(dir string, _ fs.DirEntry, _ error) error {
-		pids, _ := os.ReadFile(filepath.Join(dir, "cgroup.procs"))
-		for word := range strings.FieldsSeq(string(pids)) {
-			if pid, _ := strconv.Atoi(word); pid > 1 {
+		for _, pid := range procinfo.PIDsIn(filepath.Join(dir, "cgroup.procs")) {
+			if pid > 1 {
 				_ = unix.Kill(pid, unix.SIGTERM)
 			}
 		}

@@ -1,11 +1,7 @@
 package workload
 
 import (
-	"os"
-	"path/filepath"
 	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/regent/regent/internal/procinfo"
 	"github.com/regent/regent/manager/run/samehost"
@@ -35,29 +31,14 @@ func (w Workload) Listeners(pid int, all []procinfo.Listener) []procinfo.Listene
 // processesMax limits the work for an app with many workers. They mostly have the sockets of their parent.
 const processesMax = 64
 
-// processes returns names in /proc.
-func (w Workload) processes(pid int) (all []string) {
+func (w Workload) processes(pid int) (all []int) {
 	switch w.body.(type) {
 	case inGo:
-		all = []string{"self"}
+		all = []int{procinfo.Self}
 	case command:
-		all = withDescendants(pid)
+		all = procinfo.Descendants(pid, processesMax)
 	case unit, project:
-		for _, member := range slices.Sorted(slices.Values(samehost.Unit(w.def.Unit).Processes())) {
-			all = append(all, strconv.Itoa(member))
-		}
+		all = slices.Sorted(slices.Values(samehost.Unit(w.def.Unit).Processes()))
 	}
 	return all[:min(len(all), processesMax)]
-}
-
-func withDescendants(pid int) []string {
-	all := []string{strconv.Itoa(pid)}
-	for i := 0; i < len(all) && len(all) < processesMax; i++ {
-		lists, _ := filepath.Glob("/proc/" + all[i] + "/task/*/children")
-		for _, list := range lists {
-			children, _ := os.ReadFile(list) // the thread may have ended
-			all = append(all, strings.Fields(string(children))...)
-		}
-	}
-	return all
 }

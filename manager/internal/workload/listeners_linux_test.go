@@ -33,7 +33,7 @@ func TestWhichListenersAreTheAppsOwn(t *testing.T) {
 		if c.inGo {
 			d.InGo = func() run.Application { return nil }
 		}
-		own := Of(d).Listeners(c.pid, procinfo.Listeners("/proc"))
+		own := Of(d).Listeners(c.pid, procinfo.Listeners(procinfo.Self))
 		if slices.ContainsFunc(own, func(l procinfo.Listener) bool { return l.String() == address }) != c.want {
 			t.Errorf("%s: got %v", name, own)
 		}

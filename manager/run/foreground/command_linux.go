@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/internal/procinfo"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy/candidate"
 )
@@ -23,9 +24,8 @@ var Signals = []os.Signal{unix.SIGTERM, unix.SIGINT, unix.SIGHUP, unix.SIGQUIT, 
 
 // InheritsInput reports whether the command inherits a file or a pipe that it can read, and so use up.
 func InheritsInput() bool {
-	open, _ := os.ReadDir("/proc/self/fd")
-	return slices.ContainsFunc(open, func(e os.DirEntry) bool {
-		fd, _ := strconv.Atoi(e.Name())
+	open, _ := procinfo.Descriptors(procinfo.Self)
+	return slices.ContainsFunc(open, func(fd int) bool {
 		var file unix.Stat_t
 		if fd == 1 || fd == 2 || unix.Fstat(fd, &file) != nil || file.Mode&unix.S_IFMT == unix.S_IFCHR { // a terminal and /dev/null are devices
 			return false

@@ -8,7 +8,6 @@ import (
 	"math"
 	"os"
 	"runtime"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -17,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/internal/procinfo"
 	"github.com/regent/regent/manager/run/samehost"
 )
 
@@ -124,9 +124,9 @@ func closeFilesOnExec() {
 	if unix.CloseRange(samehost.SocketFD, math.MaxUint32, unix.CLOSE_RANGE_CLOEXEC) == nil { // Linux 5.11
 		return
 	}
-	open, _ := os.ReadDir("/proc/self/fd")
-	for _, file := range open {
-		if fd, _ := strconv.Atoi(file.Name()); fd >= samehost.SocketFD {
+	open, _ := procinfo.Descriptors(procinfo.Self)
+	for _, fd := range open {
+		if fd >= samehost.SocketFD {
 			unix.CloseOnExec(fd)
 		}
 	}

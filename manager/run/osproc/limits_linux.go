@@ -9,6 +9,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/internal/procinfo"
 )
 
 // checkFilesLimit returns an error if the node may not give an app this many open files.
@@ -21,8 +23,7 @@ func checkFilesLimit(files int) error {
 	var rights [2]unix.CapUserData
 	_ = unix.Capget(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &rights[0])
 	if rights[0].Effective&(1<<unix.CAP_SYS_RESOURCE) != 0 {
-		text, _ := os.ReadFile("/proc/sys/fs/nr_open")
-		_, _ = fmt.Sscan(string(text), &most)
+		_, _ = fmt.Sscan(procinfo.Sysctl("fs/nr_open"), &most)
 		setting = "the sysctl fs.nr_open"
 	}
 	if uint64(files) > most {

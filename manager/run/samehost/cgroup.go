@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/regent/regent/internal/procinfo"
 	"github.com/regent/regent/policy"
 )
 
@@ -42,16 +43,6 @@ func CreateCgroup(id policy.Nonce) (Cgroup, error) {
 func readText(path string) string {
 	content, _ := os.ReadFile(path)
 	return strings.TrimSpace(string(content))
-}
-
-// readPIDs returns the processes that a file of the kernel lists.
-func readPIDs(path string) (pids []int) {
-	for word := range strings.FieldsSeq(readText(path)) {
-		if pid, _ := strconv.Atoi(word); pid > 0 { // 0: the process is in another PID namespace
-			pids = append(pids, pid)
-		}
-	}
-	return pids
 }
 
 var cgroupCount atomic.Uint64
@@ -96,7 +87,7 @@ func (c Cgroup) killEach() {
 	_ = writeValue(c.file("cgroup.freeze"), 1)
 	_ = filepath.WalkDir(string(c), func(path string, _ fs.DirEntry, _ error) error {
 		if filepath.Base(path) == "cgroup.procs" {
-			for _, pid := range readPIDs(path) {
+			for _, pid := range procinfo.PIDsIn(path) {
 				if p, err := os.FindProcess(pid); err == nil {
 					_, _ = p.Kill(), p.Release()
 				}

@@ -20,6 +20,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/procinfo"
 	"github.com/regent/regent/manager/run/private"
 	"github.com/regent/regent/policy"
 )
@@ -224,7 +225,7 @@ func CleanUpAfterNode(groupsFile string, limit time.Duration, log *slog.Logger) 
 	nodeGone := func() bool { return !mayBeAlive(f.pid, f.start) }
 	// Wait for the node to end. A thread that is stuck on a hung disk can keep the process alive. In
 	// that case a pending SIGKILL is enough, because the node can't start any more apps.
-	if err != nil || !holdsWithin(nodeGrace, nodeGone) && !holdsWithin(limit, func() bool { return nodeGone() || killPending(f.pid) }) {
+	if err != nil || !holdsWithin(nodeGrace, nodeGone) && !holdsWithin(limit, func() bool { return nodeGone() || procinfo.KillPending(f.pid) }) {
 		return false
 	}
 	f, err = readGroupsFile(groupsFile) // it is complete only now
@@ -240,14 +241,6 @@ func CleanUpAfterNode(groupsFile string, limit time.Duration, log *slog.Logger) 
 
 // nodeGrace is the time in which a killed node normally ends.
 const nodeGrace = 100 * time.Millisecond
-
-// killPending reports whether the process has got SIGKILL.
-func killPending(pid int) bool {
-	var signals uint64
-	_, mask, _ := strings.Cut(readText(fmt.Sprintf("/proc/%d/status", pid)), "\nShdPnd:")
-	_, _ = fmt.Sscanf(mask, "%x", &signals)
-	return signals&(1<<(unix.SIGKILL-1)) != 0
-}
 
 // CleanUpWithoutWarden runs a dead node's cleanups if the warden is dead or stopped too. An idle exec
 // helper (regent-exec) calls it. The helper leaves the work to a running warden, because that warden is

@@ -1,13 +1,13 @@
 package samehost
 
 import (
-	"os"
 	"strings"
 	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/internal/procinfo"
 	"github.com/regent/regent/manager/internal/leaseclock"
 )
 
@@ -26,11 +26,11 @@ func CPUTime() time.Duration {
 // processes are comparable if both have the same ClockID. A time namespace shifts the clock, so it
 // is part of the ID.
 var ClockID = sync.OnceValue(func() string {
-	id := readText(bootIDFile)
+	id := procinfo.BootID()
 	if id == "" {
 		return ""
 	}
-	if namespace, err := os.Readlink("/proc/self/ns/time"); err == nil {
+	if namespace := procinfo.Namespace(procinfo.Self, "time"); namespace != "" {
 		id += "/" + strings.Trim(strings.TrimPrefix(namespace, "time:"), "[]")
 	}
 	return id + "/raw" // up to 0.2.0, the clock was CLOCK_BOOTTIME

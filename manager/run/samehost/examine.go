@@ -7,12 +7,13 @@ import (
 	"runtime"
 	"syscall"
 
+	"github.com/regent/regent/internal/procinfo"
 	"github.com/regent/regent/policy/checkup"
 )
 
 // System describes this machine.
 func System() checkup.System {
-	return checkup.System{OS: runtime.GOOS, Arch: runtime.GOARCH, Kernel: readText("/proc/sys/kernel/osrelease"), CPUs: runtime.NumCPU()}
+	return checkup.System{OS: runtime.GOOS, Arch: runtime.GOARCH, Kernel: procinfo.Sysctl("kernel/osrelease"), CPUs: runtime.NumCPU()}
 }
 
 // ExamineDisk measures the disk of a directory, and writes a small file there. Only a write shows a

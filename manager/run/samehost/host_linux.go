@@ -5,15 +5,12 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"strconv"
-	"strings"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/internal/procinfo"
 	"github.com/regent/regent/policy"
 )
-
-const bootIDFile = "/proc/sys/kernel/random/boot_id"
 
 // Host identifies this host: processes with the same Host see the same process table. Containers may
 // share machine-id and boot-id, so the PID namespace is included too. Host fails with ErrNoProof if a
@@ -21,7 +18,7 @@ const bootIDFile = "/proc/sys/kernel/random/boot_id"
 func Host() (policy.Host, error) {
 	h := policy.Host{
 		MachineID: readText("/etc/machine-id"), // may be missing: the boot-id is random enough
-		BootID:    readText(bootIDFile),
+		BootID:    procinfo.BootID(),
 	}
 	if unix.Access("/etc/machine-id", unix.R_OK) != nil {
 		h.MachineID = readText("/var/lib/dbus/machine-id")
@@ -31,31 +28,10 @@ func Host() (policy.Host, error) {
 		return policy.Host{}, fmt.Errorf("%w: the boot-id or the PID namespace is unknown", ErrNoProof)
 	}
 	h.PIDNamespace = namespace.Ino
-	if err := checkTable(); err != nil {
+	if err := procinfo.CheckTable(); err != nil {
 		return policy.Host{}, fmt.Errorf("%w: %w", ErrNoProof, err)
 	}
 	return h, nil
-}
-
-// checkTable returns an error unless /proc shows all processes of this PID namespace, with their true
-// start times.
-func checkTable() error {
-	if self, _ := os.Readlink("/proc/self"); self != strconv.Itoa(os.Getpid()) {
-		return errors.New("/proc belongs to another PID namespace")
-	}
-	if _, err := Find(1); err != nil {
-		return fmt.Errorf("/proc hides processes: %w", err)
-	}
-	offsets, err := os.ReadFile("/proc/self/timens_offsets")
-	if err != nil && !errors.Is(err, fs.ErrNotExist) { // old kernels have no time namespaces
-		return err
-	}
-	for line := range strings.Lines(string(offsets)) {
-		if f := strings.Fields(line); len(f) == 3 && f[0] == "boottime" && (f[1] != "0" || f[2] != "0") {
-			return errors.New("this process is in a time namespace")
-		}
-	}
-	return nil
 }
 
 // isOwnCgroup reports whether dir is a cgroup (version 2) of this user. A missing directory passes,

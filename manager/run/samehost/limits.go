@@ -16,6 +16,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/regent/regent/internal/procinfo"
 	"github.com/regent/regent/policy"
 )
 
@@ -36,29 +37,26 @@ const nodeLeaf = "regent-node"
 
 // homes returns the directory of the cgroup in which the node was started, for each mounted tree.
 var homes = sync.OnceValue(func() map[controller]string {
-	return findHomes(readText("/proc/self/mountinfo"), readText("/proc/self/cgroup"))
+	own, _ := procinfo.Cgroups(procinfo.Self)
+	return findHomes(procinfo.Mounts(procinfo.Self), own)
 })
 
 // FindCgroupTrees does in advance what the first kill of a cgroup would have to do.
 func FindCgroupTrees() { homes() }
 
-func findHomes(mountinfo, cgroups string) map[controller]string {
-	own := map[string]string{}
-	for _, m := range regexp.MustCompile(`(?m)^\d+:([^:]*):(.*)$`).FindAllStringSubmatch(cgroups, -1) {
-		for name := range strings.SplitSeq(m[1], ",") {
-			own[name] = strings.TrimSuffix(m[2], "/"+nodeLeaf) + "/"
-		}
-	}
+func findHomes(mounts []procinfo.Mount, own map[string]string) map[controller]string {
 	found := map[controller]string{}
-	// A line of mountinfo: 36 35 98:0 /root /mount/point options - type source options
-	for _, m := range regexp.MustCompile(`(?m)^(?:\S+ ){3}(\S+) (\S+) .* - (cgroup2?) \S* (\S+)$`).FindAllStringSubmatch(mountinfo, -1) {
-		root, point, names := m[1], m[2], m[4]
-		if m[3] == "cgroup2" {
+	for _, m := range mounts {
+		names := m.Options
+		if m.Type == "cgroup2" {
 			names = string(version2)
+		} else if m.Type != "cgroup" {
+			continue
 		}
 		for name := range strings.SplitSeq(names, ",") {
 			if path, ok := own[name]; ok && found[controller(name)] == "" {
-				found[controller(name)] = filepath.Join(point, strings.TrimPrefix(path, root+"/")) // a container sees a part of the tree
+				path = strings.TrimSuffix(path, "/"+nodeLeaf) + "/"
+				found[controller(name)] = filepath.Join(m.Path, strings.TrimPrefix(path, m.Root+"/")) // a container sees a part of the tree
 			}
 		}
 	}
@@ -98,7 +96,8 @@ func moveToLeaf(home string) {
 // MakeRoomForRestart undoes MakeRoomForLimits when a dead node's apps are gone, but its warden still runs. systemd can start no
 // process in a cgroup that limits its children (219/CGROUP). The kernel refuses this while another node has limits there.
 func MakeRoomForRestart(id policy.Nonce) {
-	if strings.HasSuffix(readText("/proc/self/cgroup"), "/"+nodeLeaf) && version2.home() != "" {
+	own, _ := procinfo.Cgroups(procinfo.Self)
+	if strings.HasSuffix(own[string(version2)], "/"+nodeLeaf) && version2.home() != "" {
 		RemoveCgroups(id)
 		file := filepath.Join(version2.home(), "cgroup.subtree_control")
 		for c := range strings.FieldsSeq(readText(file)) {

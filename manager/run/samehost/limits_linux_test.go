@@ -3,24 +3,33 @@ package samehost
 import (
 	"maps"
 	"testing"
+
+	"github.com/regent/regent/internal/procinfo"
 )
 
 func TestFindHomes(t *testing.T) {
-	const v2 = "46 36 0:42 / /cg rw shared:9 - cgroup2 cgroup2 rw,nsdelegate\n"
+	type paths = map[string]string
+	v2 := procinfo.Mount{Root: "/", Path: "/cg", Type: "cgroup2", Options: "rw,nsdelegate"}
 	for name, tt := range map[string]struct {
-		mountinfo, cgroups string
-		want               map[controller]string
+		mounts  []procinfo.Mount
+		cgroups paths
+		want    map[controller]string
 	}{
-		"not mounted":        {"", "0::/a", nil},
-		"service":            {v2, "0::/a:b.service", map[controller]string{version2: "/cg/a:b.service"}},
-		"the node has moved": {v2, "0::/regent-node", map[controller]string{version2: "/cg"}},
+		"not mounted":        {[]procinfo.Mount{{Root: "/", Path: "/tmp", Type: "tmpfs"}}, paths{"": "/a"}, nil},
+		"service":            {[]procinfo.Mount{v2}, paths{"": "/a:b.service"}, map[controller]string{version2: "/cg/a:b.service"}},
+		"the node has moved": {[]procinfo.Mount{v2}, paths{"": "/regent-node"}, map[controller]string{version2: "/cg"}},
 		"both versions": {
-			v2 + "37 36 0:33 / /one rw - cgroup cgroup rw,cpu,pids", "1:cpu,pids:/a\n0::/",
+			[]procinfo.Mount{v2, {Root: "/", Path: "/one", Type: "cgroup", Options: "rw,cpu,pids"}},
+			paths{"cpu": "/a", "pids": "/a", "": "/"},
 			map[controller]string{version2: "/cg", cpu: "/one/a", pids: "/one/a"},
 		},
-		"container": {"37 36 0:33 /docker/1 /one rw - cgroup cgroup rw,memory", "4:memory:/docker/1", map[controller]string{memory: "/one"}},
+		"container": {
+			[]procinfo.Mount{{Root: "/docker/1", Path: "/one", Type: "cgroup", Options: "rw,memory"}},
+			paths{"memory": "/docker/1"},
+			map[controller]string{memory: "/one"},
+		},
 	} {
-		if got := findHomes(tt.mountinfo, tt.cgroups); !maps.Equal(got, tt.want) {
+		if got := findHomes(tt.mounts, tt.cgroups); !maps.Equal(got, tt.want) {
 			t.Errorf("%s: got %v, want %v", name, got, tt.want)
 		}
 	}

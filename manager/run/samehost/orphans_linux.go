@@ -5,12 +5,12 @@ package samehost
 
 import (
 	"errors"
-	"path/filepath"
 	"slices"
-	"strconv"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/internal/procinfo"
 )
 
 // AdoptOrphans makes this process the new parent of its orphaned descendants.
@@ -19,11 +19,7 @@ func AdoptOrphans() { _ = unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) }
 // Children returns the children of a process. It doesn't search the process table, because a process that keeps
 // forking would outrun that search.
 func Children(parent int) (pids []int) {
-	lists, _ := filepath.Glob("/proc/" + strconv.Itoa(parent) + "/task/*/children")
-	for _, list := range lists {
-		pids = append(pids, readPIDs(list)...)
-	}
-	return slices.DeleteFunc(pids, func(pid int) bool { return pid == 1 }) // for kill(2), -1 means all processes
+	return slices.DeleteFunc(procinfo.Children(parent), func(pid int) bool { return pid == 1 }) // for kill(2), -1 means all processes
 }
 
 // KillTrees kills these processes, their descendants, and the groups that they lead. It may miss a process that

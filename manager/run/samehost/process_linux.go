@@ -2,16 +2,15 @@ package samehost
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"slices"
-	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/internal/procinfo"
 )
 
 // Process is one entry of the process table at one moment.
@@ -35,43 +34,8 @@ func Self() (Process, error) { return Find(os.Getpid()) }
 // Find returns the process with this pid. If there is none, not even a zombie, the error wraps
 // fs.ErrNotExist.
 func Find(pid int) (Process, error) {
-	var stat [1024]byte // enough for the command and the first 21 numbers
-	var n int
-	fd, err := unix.Open("/proc/"+strconv.Itoa(pid)+"/stat", unix.O_RDONLY|unix.O_CLOEXEC, 0)
-	if err == nil {
-		n, err = unix.Read(fd, stat[:])
-		_ = unix.Close(fd)
-	}
-	if errors.Is(err, unix.ESRCH) { // the process ended between open and read
-		err = fs.ErrNotExist
-	}
-	if err != nil {
-		return Process{}, fmt.Errorf("find process %d: %w", pid, err)
-	}
-	return parseStat(string(stat[:n]))
-}
-
-var errStat = errors.New("not the content of /proc/PID/stat")
-
-// parseStat parses /proc/PID/stat. The command stands in parentheses and may itself contain
-// parentheses and blanks, so the last closing parenthesis ends it.
-func parseStat(s string) (Process, error) {
-	const state, pgid, threads, startTime = 0, 2, 17, 19 // fields after the command; proc(5) counts from 3
-	open, end := strings.IndexByte(s, '('), strings.LastIndexByte(s, ')')
-	f := strings.Fields(s[end+1:])
-	if open < 0 || end < open || len(f) <= startTime || len(f[state]) != 1 || f[state] < "A" || f[state] > "z" {
-		return Process{}, fmt.Errorf("%w: %q", errStat, s)
-	}
-	p := Process{State: f[state][0]}
-	var errs [4]error
-	p.PID, errs[0] = strconv.Atoi(strings.TrimSpace(s[:open]))
-	p.PGID, errs[1] = strconv.Atoi(f[pgid])
-	p.Threads, errs[2] = strconv.Atoi(f[threads])
-	p.StartTime, errs[3] = strconv.ParseUint(f[startTime], 10, 64)
-	if err := errors.Join(errs[:]...); err != nil {
-		return Process{}, fmt.Errorf("%w: %q: %w", errStat, s, err)
-	}
-	return p, nil
+	s, err := procinfo.StatOf(pid)
+	return Process{PID: s.PID, PGID: s.PGID, StartTime: s.StartTime, State: s.State, Threads: s.Threads}, err
 }
 
 // mayBeAlive reports whether the process with this pid and start time is alive, or can't be checked.
@@ -143,19 +107,11 @@ func nextSearch() *search {
 
 // pidsByGroup uses getpgid, which is fifty times as fast as Find. Every takeover waits for it.
 func pidsByGroup() (map[int][]int, error) {
-	dir, err := os.Open("/proc")
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = dir.Close() }()
-	names, err := dir.Readdirnames(-1)
+	pids, err := procinfo.All()
 	groups := map[int][]int{}
-	for _, name := range names {
-		pid, err := strconv.Atoi(name)
-		if err != nil {
-			continue
-		}
+	for _, pid := range pids {
 		var p Process
+		var err error
 		if p.PGID, err = unix.Getpgid(pid); err != nil { // a security module may forbid it
 			p, err = Find(pid)
 		}
@@ -192,6 +148,5 @@ func living(groups []Group) []Group {
 
 // hasEnv reports whether a process was started with this variable. An empty value never matches.
 func hasEnv(pid int, name, value string) bool {
-	env := strings.Split(readText("/proc/"+strconv.Itoa(pid)+"/environ"), "\x00")
-	return value != "" && slices.Contains(env, name+"="+value)
+	return value != "" && slices.Contains(procinfo.Environment(pid), name+"="+value)
 }

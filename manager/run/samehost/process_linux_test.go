@@ -1,48 +1,17 @@
 package samehost
 
-import (
-	"errors"
-	"fmt"
-	"strings"
-	"testing"
-)
+import "testing"
 
-func TestParseStat(t *testing.T) {
-	rest := func(state string, pgid, threads int, start uint64) string {
-		return fmt.Sprintf(" %s 1 %d 3 4 5 6 7 8 9 10 11 12 13 14 15 16 %d 18 %d 20\n", state, pgid, threads, start)
-	}
-	for _, c := range []struct {
-		in   string
-		want Process
-		gone bool
-	}{
-		{"12 (sleep)" + rest("S", 11, 1, 99), Process{12, 11, 99, 'S', 1}, false},
-		{"12 (a) Z 1 (b) c)" + rest("R", 12, 2, 5), Process{12, 12, 5, 'R', 2}, false},
-		{"12 ()" + rest("Z", 12, 1, 5), Process{12, 12, 5, 'Z', 1}, true},
-		{"12 (x)" + rest("X", 0, 0, 5), Process{12, 0, 5, 'X', 0}, true},
-		{"12 (first thread ended)" + rest("Z", 12, 3, 5), Process{12, 12, 5, 'Z', 3}, false},
+func TestZombieIsGoneWithItsLastThread(t *testing.T) {
+	for p, gone := range map[Process]bool{
+		{State: 'S', Threads: 1}: false,
+		{State: 'R', Threads: 2}: false,
+		{State: 'Z', Threads: 1}: true,
+		{State: 'X', Threads: 0}: true,
+		{State: 'Z', Threads: 3}: false,
 	} {
-		got, err := parseStat(c.in)
-		if err != nil || got != c.want || got.Gone() != c.gone {
-			t.Errorf("%q: got %+v, gone %t, %v", c.in, got, got.Gone(), err)
+		if p.Gone() != gone {
+			t.Errorf("%+v: got %t", p, p.Gone())
 		}
 	}
-	for _, in := range []string{"", "12", "12 (x", "12 )x(", "x (y)" + rest("S", 1, 1, 1), strings.Repeat("(", 10) + ")", "12 (x) S 1"} {
-		if got, err := parseStat(in); !errors.Is(err, errStat) {
-			t.Errorf("%q: got %+v, %v", in, got, err)
-		}
-	}
-}
-
-// The command in /proc/PID/stat may contain any bytes.
-func FuzzParseStat(f *testing.F) {
-	f.Add("77 (a) b) S 1 77 77 0 -1 4194560 1 0 0 0 0 0 0 0 20 0 1 0 12345 0 0")
-	f.Add("77 (sh")
-	f.Add("")
-	f.Fuzz(func(t *testing.T, text string) {
-		p, err := parseStat(text)
-		if err == nil && !strings.Contains(text, string(p.State)) {
-			t.Errorf("%q: %+v", text, p)
-		}
-	})
 }

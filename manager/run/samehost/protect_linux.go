@@ -7,13 +7,13 @@ import (
 	"fmt"
 	"os"
 	"runtime"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/internal/procinfo"
 	"github.com/regent/regent/policy/checkup"
 )
 
@@ -36,8 +36,7 @@ var (
 
 func currentStanding() standing {
 	priority, _ := unix.Getpriority(unix.PRIO_PROCESS, 0)
-	oom, _ := strconv.Atoi(readText(oomFile))
-	return standing{20 - priority, oom}
+	return standing{20 - priority, procinfo.OOMScore(procinfo.Self)}
 }
 
 // set changes the calling thread's priority, and the process's OOM score, as far as the rights allow.
@@ -62,9 +61,8 @@ func Protect() {
 func eachThread(set func(id int)) {
 	for done, count := map[int]bool{}, -1; count < len(done); {
 		count = len(done)
-		threads, _ := os.ReadDir("/proc/self/task")
-		for _, t := range threads {
-			id, _ := strconv.Atoi(t.Name())
+		threads, _ := procinfo.Threads(procinfo.Self)
+		for _, id := range threads {
 			if !done[id] && unix.Tgkill(os.Getpid(), id, 0) == nil { // /proc may belong to another PID namespace
 				set(id)
 			}
@@ -92,10 +90,9 @@ func LockMemory() {
 		_ = unix.Setrlimit(unix.RLIMIT_MEMLOCK, &limit)
 	}
 	forking.Unlock()
-	for line := range strings.Lines(readText("/proc/self/maps")) {
-		var begin, end uintptr
-		if _, err := fmt.Sscanf(line, "%x-%x r", &begin, &end); memoryLocked.Load() && err == nil && strings.Contains(line, " /") {
-			_, _, _ = unix.Syscall(unix.SYS_MLOCK, begin, end-begin, 0) // reads the file
+	for _, m := range procinfo.Mappings(procinfo.Self) {
+		if memoryLocked.Load() && m.Perms.Read && strings.HasPrefix(m.Pathname, "/") {
+			_, _, _ = unix.Syscall(unix.SYS_MLOCK, m.StartAddr, m.EndAddr-m.StartAddr, 0) // reads the file
 		}
 	}
 }

@@ -1,10 +1,9 @@
 package samehost
 
 import (
-	"fmt"
 	"os"
-	"path/filepath"
 
+	"github.com/regent/regent/internal/procinfo"
 	"github.com/regent/regent/policy"
 )
 
@@ -18,16 +17,10 @@ func Shortage(pid int) policy.Shortage {
 	switch {
 	case p.State == 'T' || p.State == 't':
 		return policy.Suspended
-	case max(pressure("/proc/pressure/memory"), pressure(filepath.Join(version2.home(), "memory.pressure"))) >= pressureMin:
+	case procinfo.MemoryPressure(version2.home()) >= pressureMin:
 		return policy.ShortOfMemory
 	case p.State == 'D' && pid != os.Getpid():
 		return policy.ShortOfDisk
 	}
 	return policy.ShortOfProcessor
-}
-
-// pressure returns 0 if the kernel keeps no such file.
-func pressure(path string) (percent float64) {
-	_, _ = fmt.Sscanf(readText(path), "some avg10=%f", &percent)
-	return percent
 }

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/regent/regent/internal/procinfo"
 )
 
 // Unit is the name of a systemd service that is an app. The service runs in a slice of its own, so it can be killed without
@@ -38,7 +40,7 @@ func (u Unit) Processes() (pids []int) {
 		return pids
 	}
 	for _, c := range u.cgroups() {
-		pids = append(pids, readPIDs(c.file("cgroup.procs"))...)
+		pids = append(pids, procinfo.PIDsIn(c.file("cgroup.procs"))...)
 	}
 	return pids
 }
@@ -48,7 +50,7 @@ func (u Unit) processesOfService() (pids []int, ok bool) {
 	if stat, _ := os.ReadFile(u.cgroup().file("cgroup.stat")); !strings.HasPrefix(string(stat), "nr_descendants 1\n") {
 		return nil, false
 	}
-	pids = readPIDs(u.cgroup().file(string(u) + "/cgroup.procs"))
+	pids = procinfo.PIDsIn(u.cgroup().file(string(u) + "/cgroup.procs"))
 	return pids, len(pids) > 0
 }
 

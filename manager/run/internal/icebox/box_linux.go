@@ -8,13 +8,13 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/procinfo"
 )
 
 // Box is the directory of a cgroup (version 2) that only regent manages. It includes the cgroups below it.
@@ -76,12 +76,8 @@ func (b Box) tree() (all []Box) {
 	return all
 }
 
-func (b Box) ids(file string) (ids []int) {
-	for word := range strings.FieldsSeq(b.read(file)) {
-		id, _ := strconv.Atoi(word)
-		ids = append(ids, id)
-	}
-	return slices.DeleteFunc(ids, func(id int) bool { return id <= 1 }) // 0: it is in another PID namespace
+func (b Box) ids(file string) []int {
+	return slices.DeleteFunc(procinfo.PIDsIn(filepath.Join(string(b), file)), func(id int) bool { return id == 1 })
 }
 
 func (b Box) read(file string) string {

@@ -2,11 +2,10 @@ package icebox
 
 import (
 	"fmt"
-	"os"
-	"strconv"
-	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/internal/procinfo"
 )
 
 // CheckGroups fails if a process has left the cgroup, but not its process group. A kill would reach that process, and a
@@ -21,9 +20,9 @@ func (b Box) CheckGroups() error {
 			groups[group] = true
 		}
 	}
-	all, err := os.ReadDir("/proc")
-	for _, entry := range all {
-		if pid, _ := strconv.Atoi(entry.Name()); pid > 0 && !inside[pid] {
+	all, err := procinfo.All()
+	for _, pid := range all {
+		if !inside[pid] {
 			if group, _ := unix.Getpgid(pid); groups[group] && lives(pid) {
 				return fmt.Errorf("process %d has left the app's cgroup", pid)
 			}
@@ -33,7 +32,6 @@ func (b Box) CheckGroups() error {
 }
 
 func lives(pid int) bool {
-	stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	state := string(stat[strings.LastIndexByte(string(stat), ')')+1:])
-	return state != "" && !strings.HasPrefix(state, " Z") && !strings.HasPrefix(state, " X")
+	stat, err := procinfo.StatOf(pid)
+	return err == nil && stat.State != 'Z' && stat.State != 'X'
 }

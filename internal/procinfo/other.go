@@ -15,3 +15,5 @@ func (Mark) End(func(pid int)) {}
 
 // Leftovers finds nothing.
 func Leftovers(string) []Leftover { return nil }
+
+func isLocked(string) bool { return false }

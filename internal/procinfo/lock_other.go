@@ -1,5 +1,0 @@
-//go:build !linux
-
-package procinfo
-
-func isLocked(string) bool { return false }

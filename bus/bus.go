@@ -1,10 +1,8 @@
-// Package bus connects to NATS, names the subjects, and carries heartbeats and pings.
+// Package bus (not for users) connects to NATS, names the subjects, and carries heartbeats and pings.
 //
 // Core NATS may lose any message. So a heartbeat, a missing heartbeat and an answer to a ping are only
 // hints. They never decide who owns an app: only the records in the store decide that (package kv). A
 // node drops and counts the messages that it can't read.
-//
-// This package is not meant for users.
 package bus
 
 import (

@@ -1,4 +1,4 @@
-// Package embedded runs a voter inside the regent binary: a nats-server with all settings that a
+// Package embedded (not for users) runs a voter inside the regent binary: a nats-server with all settings that a
 // cluster of nodes needs.
 //
 //   - Both ports use mutual TLS and accept only credentials that come from the cookie.
@@ -9,8 +9,6 @@
 //
 // At the first start all voters must be up at the same time: nats-server counts the vote of an empty log
 // only if every voter votes. Afterwards a majority is enough. The same applies to each new stream.
-//
-// This package is not meant for users.
 package embedded
 
 import (

@@ -1,4 +1,4 @@
-// Package kv keeps the cluster's records in the JetStream KV bucket regent_CLUSTER, and its history
+// Package kv (not for users) keeps the cluster's records in the JetStream KV bucket regent_CLUSTER, and its history
 // in the stream regent_CLUSTER_events. docs/dev/protocol.md lists the keys and their JSON.
 //
 // Nodes change records with [Store.CAS] and learn of changes from [Store.Watch]. This package never
@@ -6,8 +6,6 @@
 //
 // While the connection is down, calls fail at once with [ErrDisconnected]. So a caller that retries
 // must pause between calls.
-//
-// This package is not meant for users.
 package kv
 
 import (

@@ -1,9 +1,9 @@
-// Package policy defines regent's terms: apps and their specifications, the records in the store,
+// Package policy (not for users) defines regent's terms: apps and their specifications, the records in the store,
 // and the lease.
 //
 // It has no clock, no state and no I/O. Package policy/machine applies its rules over time.
 //
-// This package is not meant for users, except for the names in the API of package manager.
+// Only the names in the API of package manager are meant for users.
 package policy
 
 import (

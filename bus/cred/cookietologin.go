@@ -1,6 +1,6 @@
-// Package cred makes and reads all credentials. [Access] says how to reach NATS and log in.
+// Package cred (not for users) makes and reads all credentials. [Access] says how to reach NATS and log in.
 //
-// This package is not meant for users, except for the names in the API of package manager.
+// Only the names in the API of package manager are meant for users.
 //
 // # How a cookie becomes a login
 //

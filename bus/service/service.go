@@ -1,10 +1,10 @@
-// Package service carries requests from a [Client] to a node, and the replies back. Each node is an
+// Package service (not for users) carries requests from a [Client] to a node, and the replies back. Each node is an
 // instance of the NATS micro service "regent", so any NATS client can control it: see docs/api.md.
 //
 // A request that blocks does not delay other requests. While the node is connected, it answers
 // every request that it has accepted, at the latest when the service stops.
 //
-// This package is not meant for users, except for the names in the API of package manager.
+// Only the names in the API of package manager are meant for users.
 package service
 
 import (

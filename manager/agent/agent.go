@@ -1,4 +1,4 @@
-// Package agent runs the protocol (policy/machine).
+// Package agent (not for users) runs the protocol (policy/machine).
 //
 // One goroutine, the loop, owns the state machine. All decisions are made in Step:
 //
@@ -8,8 +8,6 @@
 //
 // The loop must kill the apps in time when the lease ends. So it never waits for the network, the
 // disk, the log or a reader of the status.
-//
-// This package is not meant for users.
 package agent
 
 import (

@@ -1,6 +1,5 @@
-// Package notify sends the events of a cluster to a receiver. policy/notice decides, and this package carries that out.
-//
-// This package is not meant for users.
+// Package notify (not for users) sends the events of a cluster to a receiver. policy/notice decides, and this package
+// carries that out.
 package notify
 
 import (

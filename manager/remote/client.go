@@ -1,7 +1,5 @@
-// Package remote reads a cluster over NATS, and gives it commands. The commands of regent, the page in the browser,
-// "regent top" and "regent notify" all use it.
-//
-// This package is not meant for users.
+// Package remote (not for users) reads a cluster over NATS, and gives it commands. The commands of regent, the page in the
+// browser, "regent top" and "regent notify" all use it.
 package remote
 
 import (

@@ -1,9 +1,9 @@
-// Package run starts, stops and kills apps. Every app has the same life cycle: see [Instance]. [Go]
+// Package run (not for users) starts, stops and kills apps. Every app has the same life cycle: see [Instance]. [Go]
 // runs apps inside this process, and package osproc runs commands.
 //
 // What ends the apps when the node itself is killed? See samehost/node_killed_linux.go.
 //
-// This package is not meant for users, except for the names in the API of package manager.
+// Only the names in the API of package manager are meant for users.
 package run
 
 import (

@@ -1,7 +1,5 @@
-// Package web serves HTTP: the page in the browser, /metrics for Prometheus, /active/APP for load balancers, and /healthz
-// and /readyz for the system that supervises a node. Only the page needs a login.
-//
-// This package is not meant for users.
+// Package web (not for users) serves HTTP: the page in the browser, /metrics for Prometheus, /active/APP for load
+// balancers, and /healthz and /readyz for the system that supervises a node. Only the page needs a login.
 package web
 
 import (

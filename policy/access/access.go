@@ -1,7 +1,7 @@
-// Package access decides what people may do in a cluster: which role may use which command, and
+// Package access (not for users) decides what people may do in a cluster: which role may use which command, and
 // which logins are valid.
 //
-// This package is not meant for users, except for the names in the API of package manager.
+// Only the names in the API of package manager are meant for users.
 package access
 
 import (

@@ -1,10 +1,10 @@
-// Package audit defines the events of a cluster's history. It searches them for things that must never
+// Package audit (not for users) defines the events of a cluster's history. It searches them for things that must never
 // happen, such as two instances of one app at once.
 //
 // Each node process numbers its events. So Check knows which events are missing, and draws no conclusions
 // from their absence. It does not see a process that nobody has recorded.
 //
-// This package is not meant for users, except for the names in the API of package manager.
+// Only the names in the API of package manager are meant for users.
 package audit
 
 import (

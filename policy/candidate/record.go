@@ -1,10 +1,8 @@
-// Package candidate decides which of several processes runs a singleton. A singleton is a command of
+// Package candidate (not for users) decides which of several processes runs a singleton. A singleton is a command of
 // "regent run", or a function of package manager/singleton. Each such process is a candidate.
 //
 // Candidates need no configuration, no disk and no node. They share one record in the store, which is both
 // the lease and the claim. docs/dev/singleton.md has the rules, and says why they are safe.
-//
-// This package is not meant for users.
 package candidate
 
 import (

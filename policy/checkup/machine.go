@@ -1,7 +1,5 @@
-// Package checkup describes what a node finds on its own machine, and judges these facts for
+// Package checkup (not for users) describes what a node finds on its own machine, and judges these facts for
 // "regent doctor".
-//
-// This package is not meant for users.
 package checkup
 
 import (

@@ -1,9 +1,9 @@
-// Package config reads the configuration of a node from Erlang .config files and YAML files.
+// Package config (not for users) reads the configuration of a node from Erlang .config files and YAML files.
 //
 // keys.go has every key and says how to add one. docs/configuration.md explains the files to users.
 // This package does no I/O: the files come from a [Reader].
 //
-// This package is not meant for users, except for the names in the API of package manager.
+// Only the names in the API of package manager are meant for users.
 package config
 
 import (

@@ -1,10 +1,8 @@
-// Package job decides when a scheduled app runs. Each due time starts at most once, and each one that does not
-// succeed is reported.
+// Package job (not for users) decides when a scheduled app runs. Each due time starts at most once, and each one that does
+// not succeed is reported.
 //
 // A job keeps its owner between runs, and all runs lie inside the owner's instance. So the rules for apps already
 // forbid that two runs overlap. docs/dev/jobs.md explains the rest.
-//
-// This package is not meant for users.
 package job
 
 import (

@@ -1,4 +1,4 @@
-// Package machine decides what one node does. It is a pure state machine: Step takes inputs and
+// Package machine (not for users) decides what one node does. It is a pure state machine: Step takes inputs and
 // returns actions.
 //
 //	m := machine.New(cfg, now)
@@ -35,7 +35,7 @@
 // The mirror is this node's copy of the records; it may be behind. A field named Process holds the ID
 // of one process of a node: a node that restarts gets a new ID.
 //
-// This package is not meant for users, except for the names in the API of package manager.
+// Only the names in the API of package manager are meant for users.
 package machine
 
 import (

@@ -1,6 +1,6 @@
-// Package node has the names of nodes, and their encoding for NATS subjects and keys of the store.
+// Package node (not for users) has the names of nodes, and their encoding for NATS subjects and keys of the store.
 //
-// This package is not meant for users, except for the names in the API of package manager.
+// Only the names in the API of package manager are meant for users.
 package node
 
 import (

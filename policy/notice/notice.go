@@ -1,9 +1,7 @@
-// Package notice decides what "regent notify" sends, and which of its processes sends it.
+// Package notice (not for users) decides what "regent notify" sends, and which of its processes sends it.
 //
 // All processes with the same receiver share one Cursor in the store. A process claims an event by writing the cursor, and
 // only then sends the event. Without a quorum nobody can write, so each process reports the loss by itself.
-//
-// This package is not meant for users.
 package notice
 
 import (

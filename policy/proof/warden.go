@@ -1,7 +1,5 @@
-// Package proof decides what a warden kills, and when it may write a proof of death. The real warden
+// Package proof (not for users) decides what a warden kills, and when it may write a proof of death. The real warden
 // (manager/run/warden) and the simulation both use it.
-//
-// This package is not meant for users.
 package proof
 
 import (

@@ -1,4 +1,4 @@
-// Package repair decides what a voter does about a damaged copy of the records.
+// Package repair (not for users) decides what a voter does about a damaged copy of the records.
 //
 // A record that the leader lacks is lost for all nodes. So each voter compares its copy with the leader's: at its
 // start, after each election, and once a minute. A copy is damaged if it lacks records or can't be read, if a raft log
@@ -9,8 +9,6 @@
 // the voter asks to lead. A voter with an empty disk is another case: see policy/voters/disks.go.
 //
 // manager/internal/voter/replica.go tells a State what it sees, and carries out the Action that it gets back.
-//
-// This package is not meant for users.
 package repair
 
 import (

@@ -1,7 +1,5 @@
-// Package rollout decides what "regent apply" does to make a cluster match its files. A plan depends only on the
-// files and on the status. So after an interruption, the next plan has the steps that are left.
-//
-// This package is not meant for users.
+// Package rollout (not for users) decides what "regent apply" does to make a cluster match its files. A plan depends only
+// on the files and on the status. So after an interruption, the next plan has the steps that are left.
 package rollout
 
 import (

@@ -1,9 +1,9 @@
-// Package status describes a cluster to people and programs: the JSON of "regent status", and the
+// Package status (not for users) describes a cluster to people and programs: the JSON of "regent status", and the
 // answer of "regent why". The machine fills these types.
 //
 // Fields may be added, but never renamed or removed. Schema rises if a change breaks readers.
 //
-// This package is not meant for users, except for the names in the API of package manager.
+// Only the names in the API of package manager are meant for users.
 package status
 
 import (

@@ -1,10 +1,8 @@
-// Package voters decides who the voters are, and how they change while the cluster runs.
+// Package voters (not for users) decides who the voters are, and how they change while the cluster runs.
 //
 // The Roster says which nodes run a NATS server. Change, Replacement and Recover make a new roster.
 // Next then gives one step at a time, until JetStream matches the roster. Next depends only on the
 // roster and on what JetStream shows now, so any voter can continue a change that another has begun.
-//
-// This package is not meant for users.
 package voters
 
 import (

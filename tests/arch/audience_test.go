@@ -1,13 +1,15 @@
 package arch
 
 import (
+	"go/doc"
 	"maps"
 	"slices"
 	"strings"
 	"testing"
 )
 
-// No exported name may go away (see tests/api), but few are made for other programs. A reader must see which.
+// No exported name may go away (see tests/api), but few are made for other programs. A reader must see which,
+// and the list of packages on pkg.go.dev shows only the first sentence of each.
 func TestPackagesSayWhetherTheyAreMeantForUsers(t *testing.T) {
 	comments := map[string]string{}
 	for _, f := range loaded(t).files {
@@ -16,14 +18,15 @@ func TestPackagesSayWhetherTheyAreMeantForUsers(t *testing.T) {
 			comments[f.pkg] += "\n" + f.ast.Doc.Text()
 		}
 	}
-	const yes, no = "This package is meant for users", "This package is not meant for users"
+	const yes, no = "This package is meant for users", "(not for users)"
 	var forUsers []string
 	for _, pkg := range slices.Sorted(maps.Keys(comments)) {
 		text := strings.Join(strings.Fields(comments[pkg]), " ")
+		first := new(doc.Package).Synopsis(comments[pkg])
 		switch {
 		case strings.Contains(comments[pkg], "\n\nDeprecated: "):
-		case strings.Contains(text, yes) == strings.Contains(text, no):
-			t.Errorf("the comment of package %s must say either %q or %q", pkg, yes, no)
+		case strings.Contains(text, yes) == strings.Contains(first, no):
+			t.Errorf("the comment of package %s must either say %q, or have %q in its first sentence", pkg, yes, no)
 		case strings.Contains(text, yes):
 			forUsers = append(forUsers, pkg)
 		}

@@ -1,10 +1,8 @@
-// Package demo runs "regent demo": three real nodes on this machine, with a file like that of
+// Package demo (not for users) runs "regent demo": three real nodes on this machine, with a file like that of
 // the quickstart. It kills one node and starts it again.
 //
 // The demo checks each step from outside: in the log that the app writes, and in the app's record,
 // which it reads like any NATS client.
-//
-// This package is not meant for users.
 package demo
 
 import (

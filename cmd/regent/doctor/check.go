@@ -1,7 +1,5 @@
-// Package doctor checks a machine and a cluster, and says what is wrong and what to do. It changes
+// Package doctor (not for users) checks a machine and a cluster, and says what is wrong and what to do. It changes
 // nothing, except a key and a temporary file that test whether writes work.
-//
-// This package is not meant for users.
 package doctor
 
 import (

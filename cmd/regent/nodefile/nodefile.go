@@ -1,7 +1,5 @@
-// Package nodefile lets commands find the nodes that run on this machine as the same user. Each
+// Package nodefile (not for users) lets commands find the nodes that run on this machine as the same user. Each
 // running node has one small file with its name and URL. The file contains no secret.
-//
-// This package is not meant for users.
 package nodefile
 
 import (

@@ -1,6 +1,4 @@
-// Package support packs the archive of "regent report", and keeps secrets out of it.
-//
-// This package is not meant for users.
+// Package support (not for users) packs the archive of "regent report", and keeps secrets out of it.
 package support
 
 import (

@@ -1,6 +1,5 @@
-// Package top is the screen of "regent top". model.go answers keys, view.go draws, and this file talks to the cluster.
-//
-// This package is not meant for users.
+// Package top (not for users) is the screen of "regent top". model.go answers keys, view.go draws, and this file talks to
+// the cluster.
 package top
 
 import (

@@ -1,5 +1,5 @@
 // Package firstrelease lets a node continue with what the first release has left in its data directory and in
-// the bucket. Package embedded converts the files of a voter's server. This package is not meant for users.
+// the bucket. Package embedded converts the files of a voter's server.
 package firstrelease
 
 import (

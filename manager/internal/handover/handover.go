@@ -2,8 +2,6 @@
 //
 // The old owner writes the state just before it releases the app or closes its session. So the next owner has seen
 // the state when it sees that the app is free. A store that fails or hangs costs the state, but never a stop or a start.
-//
-// This package is not meant for users.
 package handover
 
 import (

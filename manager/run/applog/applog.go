@@ -1,9 +1,7 @@
-// Package applog keeps the output of apps in files, and hands it to the node's own log.
+// Package applog (not for users) keeps the output of apps in files, and hands it to the node's own log.
 //
 // An app never waits for the files or the log. Each has a queue, and a full queue drops its oldest lines.
 // In the queues and in the files, a line is "TIME EPOCH STREAM TEXT".
-//
-// This package is not meant for users.
 package applog
 
 import (

@@ -1,5 +1,5 @@
-// Package foreground runs the command of "regent run". The command gets the standard streams, the terminal and the
-// environment of this process. A program that uses the package must call [Main] first.
+// Package foreground (not for users) runs the command of "regent run". The command gets the standard streams, the terminal
+// and the environment of this process. A program that uses the package must call [Main] first.
 //
 // The parent of the command is a warden: a second process of this program. What kills the command?
 //
@@ -11,8 +11,6 @@
 // Both processes adopt orphans. So they also find daemons that have left the process group, without a cgroup.
 //
 // The package works only on Linux.
-//
-// This package is not meant for users.
 package foreground
 
 import (

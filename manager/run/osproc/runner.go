@@ -1,4 +1,4 @@
-// Package osproc runs apps that are commands of the operating system. A program that uses a [Runner]
+// Package osproc (not for users) runs apps that are commands of the operating system. A program that uses a [Runner]
 // must call [Main] first. For a systemd unit or a Compose project, the process is a stand-in: see body.go.
 //
 // Each instance is a new process group. It is done when every process of the group is gone, not only
@@ -9,7 +9,7 @@
 // samehost/node_killed_linux.go. On other systems nothing kills the command when the node dies. On
 // Windows only the first process is known, and every stop is a kill.
 //
-// This package is not meant for users, except for the names in the API of package manager.
+// Only the names in the API of package manager are meant for users.
 package osproc
 
 import (

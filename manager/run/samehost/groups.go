@@ -1,10 +1,8 @@
-// Package samehost knows the processes of this host. It records the process groups that a node
+// Package samehost (not for users) knows the processes of this host. It records the process groups that a node
 // starts, kills them when the node is killed (node_killed_linux.go), and proves that they are gone.
 // With such a proof, other nodes need not wait for the end of the node's lease.
 //
 // Only Linux has this proof. On other systems the lease alone decides.
-//
-// This package is not meant for users.
 package samehost
 
 import (

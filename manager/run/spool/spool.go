@@ -1,6 +1,4 @@
-// Package spool keeps a stuck disk or log from holding up the code that renews leases and kills apps.
-//
-// This package is not meant for users.
+// Package spool (not for users) keeps a stuck disk or log from holding up the code that renews leases and kills apps.
 package spool
 
 import (

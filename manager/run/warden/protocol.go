@@ -1,4 +1,4 @@
-// Package warden has the second process of a node. When the node dies or hangs, the warden kills the
+// Package warden (not for users) has the second process of a node. When the node dies or hangs, the warden kills the
 // node and its apps (see samehost/node_killed_linux.go) and writes a proof of death to the store.
 // Then another node can take over before the lease ends.
 //
@@ -7,8 +7,6 @@
 // with an empty line.
 //
 // Only Linux has wardens.
-//
-// This package is not meant for users.
 package warden
 
 import (

@@ -1,7 +1,5 @@
-// Package campaign runs one candidate of a singleton. policy/candidate makes all decisions, and this package
+// Package campaign (not for users) runs one candidate of a singleton. policy/candidate makes all decisions, and this package
 // carries them out. Programs use package singleton instead.
-//
-// This package is not meant for users.
 package campaign
 
 import (

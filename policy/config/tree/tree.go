@@ -1,8 +1,6 @@
-// Package tree parses Erlang terms and YAML into one tree of values with their positions.
+// Package tree (not for users) parses Erlang terms and YAML into one tree of values with their positions.
 //
 // The parsers accept any input: they never panic, and limits bound their time and memory.
-//
-// This package is not meant for users.
 package tree
 
 import (

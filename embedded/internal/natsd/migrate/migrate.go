@@ -1,4 +1,4 @@
-// Package migrate converts the JetStream files of a voter of the first release. It is not meant for users.
+// Package migrate converts the JetStream files of a voter of the first release.
 //
 // That release named its two NATS accounts after the cookie, and kept the streams of apps in the cluster's
 // account. JetStream knows an account only by the name of a directory, and by that name in the meta group's

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -150,12 +151,14 @@ func failureOf(err error) appdata.Failure {
 	return appdata.Failed
 }
 
-// shorten fits a text into the heartbeats. It may quote the name of a file.
+// shorten fits a text into the heartbeats. It may quote the names of files. The cause and the way out are at its end.
 func shorten(text string) string {
-	const textMax = 400
+	const head, tail, gap = 150, 247, "…"
 	text = status.OneLine(text)
-	policy.ShortenTexts([]*string{&text}, textMax)
-	return text
+	if len(text) <= head+len(gap)+tail {
+		return text
+	}
+	return strings.ToValidUTF8(text[:head]+gap+text[len(text)-tail:], "")
 }
 
 // Report does no I/O. Call it before you get the record for Look, so that a round is never reported before its result.

@@ -3,7 +3,9 @@ package storage
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
+	"unicode/utf8"
 
 	"github.com/regent/regent/internal/policy/appdata"
 )
@@ -46,5 +48,13 @@ func TestALookDoesNotWaitForACommit(t *testing.T) {
 	}))
 	if got := look(appdata.Unfit); got != appdata.Unfit {
 		t.Errorf("after the commit, the node is still %s", got)
+	}
+}
+
+func TestALongProblemKeepsItsWayOut(t *testing.T) {
+	const wayOut = ": this path is too long. Shorten or remove it"
+	got := shorten("/srv/web: " + strings.Repeat("ü", 500) + wayOut)
+	if len(got) > 400 || !utf8.ValidString(got) || !strings.HasPrefix(got, "/srv/web: ") || !strings.HasSuffix(got, wayOut) {
+		t.Errorf("got %d bytes: %s", len(got), got)
 	}
 }

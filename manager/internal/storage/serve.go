@@ -86,10 +86,16 @@ func (c *Copier) offer(ctx context.Context, data Data) (o offer, _ []Place, _ er
 	if err != nil {
 		return o, nil, err
 	}
+	o.Covers = make([]dircopy.Cover, len(own.Places))
 	for i, place := range own.Places {
 		if place.Info == nil {
 			o.Missing = append(o.Missing, i)
-		} else if err := data.Check(place.Path); err != nil {
+			continue
+		}
+		if err := data.Check(place.Path); err != nil {
+			return o, nil, err
+		}
+		if o.Covers[i], err = dircopy.CoverOf(place.Path); err != nil {
 			return o, nil, err
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/policy/appdata"
+	"github.com/regent/regent/manager/internal/storage/internal/dircopy"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 )
@@ -23,7 +24,19 @@ type request struct {
 type offer struct {
 	Stamps  []appdata.Entry `json:"stamps,omitempty"`
 	Missing []int           `json:"missing,omitempty"` // these directories don't exist
+	Covers  []dircopy.Cover `json:"covers,omitempty"`  // one for each stamp; a node of 0.5.0 sends none
 	Refusal string          `json:"refusal,omitempty"`
+}
+
+// coversOf returns the covers of the chosen directories.
+func (o offer) coversOf(c choice) (covers []dircopy.Cover) {
+	if len(o.Covers) != len(o.Stamps) {
+		return nil
+	}
+	for _, i := range c.Dirs {
+		covers = append(covers, o.Covers[i])
+	}
+	return covers
 }
 
 type choice struct {

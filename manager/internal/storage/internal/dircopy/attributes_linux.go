@@ -4,25 +4,57 @@ package dircopy
 
 import (
 	"fmt"
+	"maps"
 	"os"
+	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
 )
 
-// xattrs returns the extended attributes, which include the ACLs.
+const (
+	accessACL  = "system.posix_acl_access"
+	capability = "security.capability"
+	xattrMax   = 64 << 10 // the kernel's limit for a value, and for all names of a file
+)
+
+// localAttributes are prefixes of attributes that belong to a file system, and don't travel.
+var localAttributes = []string{
+	"trusted.SGI_ACL_", // XFS shows each ACL again under this name. Elsewhere it would be plain text, and outlive the ACL.
+	"btrfs.",           // a setting such as compression, which other file systems refuse
+}
+
+func isLocal(attribute string) bool {
+	return slices.ContainsFunc(localAttributes, func(prefix string) bool { return strings.HasPrefix(attribute, prefix) })
+}
+
+// hasCapability is a reason not to compare a file. If only its attributes differ, rsync duplicates the old file, and then sets
+// the owner. That drops the capability, and rsync does not notice.
+func (t *tree) hasCapability(path string) bool {
+	d, name, err := t.parent(path)
+	if err != nil {
+		return false
+	}
+	_, err = unix.Lgetxattr(procPath(int(d))+"/"+name, capability, nil)
+	return err == nil
+}
+
+// xattrs returns the extended attributes that travel, which include the ACLs.
 func (d dir) xattrs() (map[string]string, error) {
 	size, err := unix.Flistxattr(int(d), nil)
 	if err == unix.ENOTSUP || size == 0 {
 		return nil, nil
 	}
-	buffer := make([]byte, 64<<10) // the kernel's limit
+	buffer := make([]byte, xattrMax)
 	size, err = unix.Flistxattr(int(d), buffer)
 	if err != nil {
 		return nil, err
 	}
 	all := map[string]string{}
 	for name := range strings.FieldsFuncSeq(string(buffer[:size]), func(r rune) bool { return r == 0 }) {
+		if isLocal(name) {
+			continue
+		}
 		n, err := unix.Fgetxattr(int(d), name, buffer)
 		if err != nil {
 			return nil, err
@@ -84,7 +116,10 @@ func (d dir) adopt(twin dir, v version) error {
 			}
 		}
 	}
-	for name, value := range wants {
+	// Values that shrink come first, because the room for the attributes of a file is small.
+	growth := func(name string) int { return len(wants[name]) - len(has[name]) }
+	for _, name := range slices.SortedFunc(maps.Keys(wants), func(a, b string) int { return growth(a) - growth(b) }) {
+		value := wants[name]
 		if old, ok := has[name]; ok && old == value {
 			continue
 		}

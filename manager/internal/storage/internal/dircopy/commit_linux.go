@@ -104,7 +104,7 @@ func (k *Keeper) at(c change, do func(*site) error) error {
 	if err := k.interrupt(); err != nil {
 		return err
 	}
-	s, err := k.openSite(c.Path, false)
+	s, err := k.openSite(c.Path, nil)
 	if err != nil {
 		return about(c.Path, err)
 	}
@@ -144,6 +144,9 @@ func (s *site) prepareStamp(j journal, c change, text []byte) error {
 		if err := s.openWork(c.Inside, false); err != nil {
 			return about(s.workName, err)
 		}
+	}
+	if err := s.findObstacle(j, c); err != nil {
+		return err
 	}
 	if err := root.unlink(j.nextStamp()); err != nil || text == nil {
 		return err

@@ -4,9 +4,11 @@ package dircopy
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -21,12 +23,34 @@ const (
 	partialSummary = "rsync error: some files/attrs were not transferred"
 )
 
+var (
+	workPrefix    = regexp.MustCompile(`"/[^"]*\.copy-[0-9a-f]{16}/(` + stageName + "|" + twinName + `)/`)
+	setsAttribute = regexp.MustCompile(`^rsync: (\[\w+\] )?(rsync_xal_set|copy_xattrs|set_acl): `)
+	namedFile     = regexp.MustCompile(`set_acl: \w+\((.*), \w+\): |"(.*?)"(?:[ ,:]|$)`)
+
+	// The reserve keeps the disk from being full, so ENOSPC is about the room for one file's attributes.
+	errLargeAttribute = errors.New("its extended attributes or its ACL are too large for this file system: ext4 holds 4 kB. " +
+		"Remove some on the owner, with setfattr -x or setfacl -b")
+	errOddAttribute = errors.New("this file system can't store one of its extended attributes, or its ACL. " +
+		"Remove that on the owner, or use ext4, XFS or Btrfs here")
+	errLongLink = errors.New("this link is too long for this file system: XFS holds 1023 bytes. Shorten or remove it on the owner")
+)
+
+func fileIn(line string) string {
+	match := namedFile.FindStringSubmatch(line)
+	if match == nil {
+		return ""
+	}
+	return cmp.Or(match[1], match[2])
+}
+
 // complaints reads the standard error of rsync.
 type complaints struct {
 	sender bool
 
 	line    []byte
 	cause   string // the first line that matters
+	file    string // that it names
 	excused bool   // another line accounts for exitPartial
 }
 
@@ -39,12 +63,13 @@ func (c *complaints) Write(p []byte) (int, error) {
 		if !bytes.HasSuffix(piece, []byte("\n")) {
 			break
 		}
-		line := shortLine(string(c.line))
+		whole := workPrefix.ReplaceAllString(string(c.line), `"`)
+		line := shortLine(whole)
 		c.line = c.line[:0]
 		if strings.HasPrefix(line, partialSummary) || c.sender && isCausedByApp(line) {
 			c.excused = true
 		} else {
-			c.cause = line
+			c.cause, c.file = line, fileIn(whole)
 		}
 	}
 	return len(p), nil
@@ -78,10 +103,18 @@ func (c *complaints) explain(err error) error {
 		return nil
 	case c.cause == "":
 		return fmt.Errorf("rsync: %w", err)
-	case endsWith(c.cause, unix.ENOSPC):
-		return unix.ENOSPC
-	case endsWith(c.cause, unix.EDQUOT):
-		return unix.EDQUOT
+	case c.file == "":
+	case setsAttribute.MatchString(c.cause) && endsWith(c.cause, unix.ENOSPC, unix.E2BIG, unix.ERANGE):
+		return about(c.file, errLargeAttribute)
+	case setsAttribute.MatchString(c.cause) && endsWith(c.cause, unix.ENOTSUP):
+		return about(c.file, errOddAttribute)
+	case strings.Contains(c.cause, `symlink "`) && endsWith(c.cause, unix.ENAMETOOLONG):
+		return about(c.file, errLongLink)
+	}
+	for _, full := range []unix.Errno{unix.ENOSPC, unix.EDQUOT} {
+		if endsWith(c.cause, full) {
+			return fmt.Errorf("%w: the disk or the quota of %s is full", ErrFull, quote(cmp.Or(c.file, top)))
+		}
 	}
 	return errors.New("rsync: " + strings.TrimPrefix(c.cause, "rsync: "))
 }

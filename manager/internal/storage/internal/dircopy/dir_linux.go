@@ -42,7 +42,16 @@ func about(path string, err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("%q: %w", path, err)
+	return fmt.Errorf("%s: %w", quote(path), err)
+}
+
+// quote leaves out the middle of a long path, so that the status has room for the cause and the way out.
+func quote(path string) string {
+	const head, tail = 70, 40
+	if len(path) > head+tail+len("...") {
+		path = strings.ToValidUTF8(path[:head]+"..."+path[len(path)-tail:], "")
+	}
+	return strconv.Quote(path)
 }
 
 func procPath(fd int) string { return "/proc/self/fd/" + strconv.Itoa(fd) }
@@ -101,6 +110,9 @@ func (d dir) stat(name string) (version, error) {
 	}
 	if s.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0 {
 		v.traits |= mounted
+	}
+	if s.Attributes&unix.STATX_ATTR_ENCRYPTED != 0 {
+		v.traits |= encrypted
 	}
 	return v, nil
 }
@@ -182,6 +194,14 @@ func (d dir) removeAll(ctx context.Context, name string) error {
 
 // resolve opens the directory of the data. It follows only the links of root and of the node's user.
 func resolve(path string, create bool) (dir, error) {
+	if create {
+		return resolveWith(path, &builder{})
+	}
+	return resolveWith(path, nil)
+}
+
+// resolveWith lets a builder, unless it is nil, make the missing directories.
+func resolveWith(path string, b *builder) (dir, error) {
 	path, err := filepath.Abs(path)
 	if err != nil {
 		return noDir, err
@@ -193,8 +213,11 @@ func resolve(path string, create bool) (dir, error) {
 		name := rest[0]
 		rest = rest[1:]
 		fd, err := at.open(name, unix.O_PATH|unix.O_DIRECTORY)
-		if err == unix.ENOENT && create {
-			fd, err = at.makePublic(name)
+		if err == unix.ENOENT && b != nil {
+			if err := b.build(at, name, len(rest)); err != nil {
+				return noDir, err
+			}
+			fd, err = at.open(name, unix.O_PATH|unix.O_DIRECTORY)
 		}
 		if err == nil {
 			at.close()
@@ -223,22 +246,6 @@ func namesIn(path string) []string {
 		return slices.Insert(names, 0, "/")
 	}
 	return names
-}
-
-// makePublic makes a directory that the app's user can enter, whatever the umask.
-func (d dir) makePublic(name string) (int, error) {
-	sub, err := d.make(name)
-	if err != nil {
-		return -1, err
-	}
-	defer sub.close()
-	if err := unix.Fchmod(int(sub), 0o755); err != nil {
-		return -1, err
-	}
-	if err := sub.sync(); err != nil {
-		return -1, err
-	}
-	return sub.open(".", unix.O_PATH)
 }
 
 func (d dir) trustedLink(name string) (string, error) {

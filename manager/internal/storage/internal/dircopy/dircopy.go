@@ -32,6 +32,37 @@ type Source struct {
 	TopOnly bool        // copy only the directory itself, as if it were empty
 }
 
+// Cover is what keeps other users from a directory of the holder. A standby needs it to make the missing parents of its copy.
+// It travels as JSON. The zero value makes public ones.
+type Cover struct {
+	Open        bool     `json:"open,omitempty"`         // the directory itself lets other users in
+	Parents     []Parent `json:"parents,omitempty"`      // those that don't, beginning with the nearest
+	SystemdLink string   `json:"systemd_link,omitempty"` // the link on the way that systemd has made for DynamicUser=
+}
+
+// Parent is a directory above the data.
+type Parent struct {
+	Path   string  `json:"path"`   // only for messages, because the paths of two nodes may differ
+	Height int     `json:"height"` // 1: the data lies directly in it
+	Mode   uint32  `json:"mode"`
+	User   Account `json:"user"`
+	Group  Account `json:"group"`
+	ACL    []Rule  `json:"acl,omitempty"`
+}
+
+// Account is a user or a group.
+type Account struct {
+	Number uint32 `json:"number"`
+	Name   string `json:"name,omitempty"`
+}
+
+// Rule is an entry of an ACL.
+type Rule struct {
+	Tag    uint16  `json:"tag"`
+	Rights uint16  `json:"rights"`
+	For    Account `json:"for,omitzero"`
+}
+
 // Target is a directory of a standby.
 type Target struct {
 	Path     string
@@ -43,6 +74,7 @@ type Target struct {
 // Request describes one copy.
 type Request struct {
 	Targets    []Target // in the order of the sources
+	Covers     []Cover  // in the same order; a holder of 0.5.0 sends none
 	Last       bool     // the app has ended, and waits for this copy
 	NumericIDs bool     // users and groups keep their numbers, not their names
 

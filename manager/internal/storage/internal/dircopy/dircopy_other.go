@@ -18,6 +18,9 @@ func Check() error {
 // FindDatabase refuses like Check.
 func FindDatabase(context.Context, string) (Database, error) { return Database{}, Check() }
 
+// CoverOf refuses like Check.
+func CoverOf(string) (Cover, error) { return Cover{}, Check() }
+
 // Serve refuses like Check.
 func Serve(context.Context, io.ReadWriter, []Source) error { return Check() }
 

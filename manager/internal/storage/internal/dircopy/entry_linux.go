@@ -18,11 +18,12 @@ type version struct {
 
 // The traits of a version.
 const (
-	linked   = 1 << iota // it has several names
-	restless             // its content may change without a new ctime
-	locked               // it is immutable, or only for appending
-	mounted              // it is a mount point
-	fresh                // anything may change without a new ctime, because the clock has not ticked since
+	linked    = 1 << iota // it has several names
+	restless              // its content may change without a new ctime
+	locked                // it is immutable, or only for appending
+	mounted               // it is a mount point
+	fresh                 // anything may change without a new ctime, because the clock has not ticked since
+	encrypted             // by its file system
 )
 
 func (v version) exists() bool        { return v.mode != 0 }

@@ -84,7 +84,14 @@ func (k *Keeper) fetchAll(t *talk, r Request, m *meter, result *Fetched) error {
 		if err := k.register(target.Path); err != nil {
 			return err
 		}
-		s, err := k.openSite(target.Path, true)
+		b := &builder{numericIDs: r.NumericIDs}
+		if i < len(r.Covers) {
+			b.Cover = r.Covers[i]
+		}
+		if err := b.hideAsSystemd(target.Path); err != nil {
+			return err
+		}
+		s, err := k.openSite(target.Path, b)
 		if err != nil {
 			return about(target.Path, err)
 		}

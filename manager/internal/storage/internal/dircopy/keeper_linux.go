@@ -145,7 +145,7 @@ func (k *Keeper) tidy(ctx context.Context, keepSpares bool) error {
 
 func (k *Keeper) tidyTarget(ctx context.Context, path string, keepSpares bool) error {
 	_ = os.Remove(string(k.listsOf(path).plan)) // a commit leaves none
-	s, err := k.openSite(path, false)
+	s, err := k.openSite(path, nil)
 	if err != nil {
 		return nil // it may be a target no more; otherwise Fetch says what is wrong
 	}

@@ -3,8 +3,10 @@ package dircopy
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -17,7 +19,7 @@ const childVariable = "DIRCOPY_TEST_CHILD"
 
 func rerun(t *testing.T, tests string, attr *syscall.SysProcAttr) {
 	t.Parallel()
-	cmd := exec.Command("/proc/self/exe", "-test.run="+tests)
+	cmd := exec.Command("/proc/self/exe", "-test.run="+tests, fmt.Sprint("-seed=", *firstSeed), fmt.Sprint("-seeds=", *seeds))
 	cmd.Env = append(os.Environ(), childVariable+"=1", "TMPDIR=/tmp", "GOTMPDIR=")
 	cmd.Dir, cmd.SysProcAttr = "/", attr
 	out, err := cmd.CombinedOutput()
@@ -38,7 +40,7 @@ func TestWithoutRoot(t *testing.T) {
 // withOwnMounts runs a test in a mount namespace, on tmpfs.
 func withOwnMounts(t *testing.T, test func(*pair)) {
 	if os.Getenv(childVariable) == "" {
-		rerun(t, "^"+t.Name()+"$", &syscall.SysProcAttr{Unshareflags: unix.CLONE_NEWNS})
+		rerun(t, "^"+strings.ReplaceAll(t.Name(), "/", "$/^")+"$", &syscall.SysProcAttr{Unshareflags: unix.CLONE_NEWNS})
 		return
 	}
 	p := newPair(t)
@@ -76,7 +78,7 @@ func TestASmallDiskAsTheTarget(t *testing.T) {
 		p.random("b", 2800<<10)
 		expectFull("0.4 MB must stay free")
 		p.sh(`rm b; mkdir b; cd b; touch $(seq 60)`)
-		expectFull("no room")
+		expectFull("must stay free (see df -i)")
 		p.sh(`rm -r b; echo >b`)
 		p.onFrame = func(kind frameKind) {
 			if kind == rsyncFrame {

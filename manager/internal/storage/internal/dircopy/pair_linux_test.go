@@ -108,6 +108,10 @@ func (p *pair) fetch() (*Fetched, error) {
 		}
 	}(p.sources)
 	r := p.request
+	for _, source := range p.sources[len(r.Covers):] {
+		cover, _ := CoverOf(source.Path) // some tests have removed it
+		r.Covers = append(r.Covers, cover)
+	}
 	r.Progress = func(bytes int64, _ int) {
 		p.received = bytes
 		if p.onBytes != nil {
@@ -186,7 +190,7 @@ func (p *pair) expectAside(want ...string) {
 func (p *pair) describe(root string) map[string]string {
 	p.Helper()
 	all, firstNames := map[string]string{}, map[uint64]string{}
-	buffer := make([]byte, 4096)
+	buffer := make([]byte, xattrMax)
 	p.must(filepath.Walk(root+"/", func(path string, info fs.FileInfo, err error) error {
 		name := path[len(root)+1:]
 		if first, _, _ := strings.Cut(name, "/"); err != nil || !appdata.IsData(first) {
@@ -205,6 +209,9 @@ func (p *pair) describe(root string) map[string]string {
 		attributes := map[string]string{}
 		n, _ := unix.Llistxattr(path, buffer)
 		for key := range strings.SplitSeq(string(buffer[:max(n, 0)]), "\x00") {
+			if isShownByFileSystem(path, key) {
+				continue
+			}
 			if n, err := unix.Lgetxattr(path, key, buffer); err == nil {
 				attributes[key] = string(buffer[:n])
 			}
@@ -218,6 +225,16 @@ func (p *pair) describe(root string) map[string]string {
 	return all
 }
 
+// isShownByFileSystem is false for the same names on another file system, where a copy would have left them.
+func isShownByFileSystem(path, attribute string) bool {
+	var s unix.Statfs_t
+	_ = unix.Statfs(filepath.Dir(path), &s)
+	if uint32(s.Type) == unix.XFS_SUPER_MAGIC {
+		return strings.HasPrefix(attribute, "trusted.SGI_ACL_")
+	}
+	return uint32(s.Type) == unix.BTRFS_SUPER_MAGIC && strings.HasPrefix(attribute, "btrfs.")
+}
+
 func (p *pair) expect(root string, want map[string]string) {
 	p.Helper()
 	got := p.describe(root)
@@ -228,4 +245,9 @@ func (p *pair) expect(root string, want map[string]string) {
 			p.Errorf("%q\n  is %s\nwant %s", name, got[name], want[name])
 		}
 	}
+}
+
+func (p *pair) setAttribute(name, attribute string, value []byte) {
+	p.Helper()
+	p.must(unix.Lsetxattr(filepath.Join(p.source, name), attribute, value, 0))
 }

@@ -10,8 +10,6 @@ import (
 	"path/filepath"
 	"strings"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/regent/regent/internal/policy/appdata"
 )
 
@@ -71,6 +69,9 @@ func (f *fetch) makePlan(plan func(listing producer, add func(entry) error) erro
 	clear(f.links)
 	err := f.plan.write(false, func(add func(entry) error) error {
 		return plan(checked(decode(answer)), func(e entry) error {
+			if e.step == compare && f.target.hasCapability(e.path) {
+				e.step = transfer
+			}
 			if e.step == keep {
 				f.noteDatabase(e)
 			} else {
@@ -167,12 +168,13 @@ func (f *fetch) firstPlan(listing producer, add func(entry) error) error {
 	})
 }
 
-// namesOfBoth changes when a file that has not changed may need another owner here.
+// namesOfBoth changes when a file that has not changed may need another owner here, or other attributes.
 func (f *fetch) namesOfBoth(theirs int64) int64 {
+	const revision = 1 // the copies of 0.5.0 may lack a capability, or have a removed ACL
 	if f.numericIDs {
-		return 0
+		return revision
 	}
-	return 2*theirs + namesSum()
+	return 2*theirs + namesSum() + revision // the 2 tells the two machines apart
 }
 
 func (f *fetch) stepBySum(e entry) step {
@@ -233,9 +235,6 @@ func (f *fetch) seal() error {
 		if e.step == keep {
 			return nil
 		}
-		if err := f.checkChangeable(*e); err != nil {
-			return about(e.path, err)
-		}
 		if f.families[f.families.of(e.path)] || f.wouldBeLost(*e) {
 			e.origin = foreign
 		} else {
@@ -264,21 +263,6 @@ func (f *fetch) hasEscaped(e entry) bool {
 		return !e.ours.isDir() && f.vanished[e.ours.look()]
 	}
 	return e.step.needsRsync()
-}
-
-// checkChangeable finds what would stop a commit halfway.
-func (f *fetch) checkChangeable(e entry) error {
-	if e.ours.is(locked) {
-		return errors.New("it can't be replaced on this machine. Unlock it with chattr -ia")
-	}
-	if !e.ours.isDir() || e.ours.user() == os.Geteuid() {
-		return nil
-	}
-	d, err := f.target.dir(e.path)
-	if err != nil {
-		return err
-	}
-	return unix.Faccessat(int(d), ".", unix.W_OK, 0)
 }
 
 // wouldBeLost reports whether the target's file may have a content that exists nowhere else.

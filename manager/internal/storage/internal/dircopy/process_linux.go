@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -27,9 +29,16 @@ type process struct {
 	ended bool // the pid may be another's
 }
 
+// searchPath leaves out the relative entries of $PATH, because the standby's rsync starts programs among the app's files.
+func searchPath() string {
+	all := filepath.SplitList(os.Getenv("PATH"))
+	all = slices.DeleteFunc(all, func(path string) bool { return !filepath.IsAbs(path) })
+	return strings.Join(append(all, "/usr/bin", "/bin"), ":")
+}
+
 // start runs a command that dies with ctx and with the node.
 func start(ctx context.Context, cmd *exec.Cmd) (*process, error) {
-	cmd.Env = append(cmd.Env, "PATH="+os.Getenv("PATH")+":/usr/bin:/bin", "LC_ALL=C")
+	cmd.Env = append(cmd.Env, "PATH="+searchPath(), "LC_ALL=C")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: unix.SIGKILL}
 	cmd.WaitDelay = 5 * time.Second
 	p := &process{done: make(chan struct{})}

@@ -14,28 +14,62 @@ import (
 	"github.com/regent/regent/internal/policy/pace"
 )
 
-const (
-	trifle   = 1 << 20 // bytes that rsync may take of the reserve, so that a copy that only deletes can free a full disk
-	fewSyncs = 32      // up to here, syncing single files is cheaper than syncing what all programs have written
+// fewSyncs is the number of files up to which syncing each is cheaper than syncing what all programs have written.
+const fewSyncs = 32
+
+// amount is room on a file system. Many small files can use all inodes of a disk that is nearly empty.
+type amount struct{ bytes, inodes int64 }
+
+var (
+	// trifle is what rsync may take of the reserve, so that a copy that only deletes can free a full disk.
+	trifle = amount{bytes: 1 << 20, inodes: 256}
+	// reserveMax has as many inodes as ext4 makes for its bytes.
+	reserveMax = amount{bytes: 1 << 30, inodes: 1 << 16}
 )
 
-// room is the state of a file system, in bytes.
-type room struct{ free, reserve int64 }
+func (a amount) plus(b amount) amount { return amount{a.bytes + b.bytes, a.inodes + b.inodes} }
+
+// room is the state of a file system.
+type room struct{ free, reserve amount }
 
 func roomOf(d dir) room {
+	r := room{free: amount{math.MaxInt64, math.MaxInt64}} // unless it names a limit
 	var s unix.Statfs_t
-	if unix.Fstatfs(int(d), &s) != nil || s.Blocks == 0 {
-		return room{free: math.MaxInt64} // it names no limit
+	if unix.Fstatfs(int(d), &s) != nil {
+		return r
 	}
-	return room{free: int64(s.Bavail) * int64(s.Bsize), reserve: min(int64(s.Blocks)*int64(s.Bsize)/10, 1<<30)}
+	if s.Blocks != 0 {
+		r.free.bytes = int64(s.Bavail) * int64(s.Bsize)
+		r.reserve.bytes = min(int64(s.Blocks)*int64(s.Bsize)/10, reserveMax.bytes)
+	}
+	if s.Files != 0 { // Btrfs has none
+		r.free.inodes = int64(min(s.Ffree, math.MaxInt64))
+		r.reserve.inodes = int64(min(s.Files/10, uint64(reserveMax.inodes)))
+	}
+	return r
 }
 
-func (r room) admit(need int64) error {
-	if need == 0 || need <= r.free-r.reserve {
-		return nil
+func (r room) admit(need amount) error {
+	if need.bytes > 0 && need.bytes > r.free.bytes-r.reserve.bytes {
+		return fmt.Errorf("%w: it needs at least %.1f MB, %.1f MB are free, and %.1f MB must stay free",
+			ErrFull, float64(need.bytes)/1e6, float64(r.free.bytes)/1e6, float64(r.reserve.bytes)/1e6)
 	}
-	return fmt.Errorf("%w: it needs at least %.1f MB, %.1f MB are free, and %.1f MB must stay free",
-		ErrFull, float64(need)/1e6, float64(r.free)/1e6, float64(r.reserve)/1e6)
+	if need.inodes > 0 && need.inodes > r.free.inodes-r.reserve.inodes {
+		return fmt.Errorf("%w: it needs at least %d inodes, %d are free, and %d must stay free (see df -i)",
+			ErrFull, need.inodes, r.free.inodes, r.reserve.inodes)
+	}
+	return nil
+}
+
+// usedUntil returns what has been taken since r. A trifle counts as nothing.
+func (r room) usedUntil(free amount) (used amount) {
+	if bytes := r.free.bytes - free.bytes; bytes > trifle.bytes {
+		used.bytes = bytes
+	}
+	if inodes := r.free.inodes - free.inodes; inodes > trifle.inodes {
+		used.inodes = inodes
+	}
+	return used
 }
 
 // orFull lets the kernel's errors about room match ErrFull.
@@ -75,10 +109,10 @@ func guardDisk(ctx context.Context, d dir, p *process) (err error) {
 		case <-ticker.C:
 		}
 		now := roomOf(d).free
-		disk.Wrote(max(free-now, 0))
+		disk.Wrote(max(free.bytes-now.bytes, 0))
 		free = now
-		if used := first.free - free; used > trifle && free < first.reserve {
-			return first.admit(used)
+		if err := first.admit(first.usedUntil(free)); err != nil {
+			return err
 		}
 		if disk.BeginsSync(time.Since(began)) {
 			syncing = make(chan error, 1)

@@ -51,6 +51,9 @@ func Check() error {
 	if slices.Compare(release, []int{3, 2, 3}) < 0 {
 		return fmt.Errorf("%w, but %s is older. Upgrade it", ErrNoRsync, path)
 	}
+	if text := out.String(); strings.Contains(text, "no ACLs") || strings.Contains(text, "no xattrs") {
+		return fmt.Errorf("%w, but %s can't copy ACLs and attributes. Install that of your distribution", ErrNoRsync, path)
+	}
 	goodRsync.Store(&info)
 	return nil
 }
@@ -82,10 +85,29 @@ refuse options = * !links !perms !times !owner !group !D !devices !specials !har
 	return config + "use chroot = yes\nuid = 0\ngid = 0\nname converter = " + nameConverter + "\n"
 }
 
+// daemonEnvironment keeps the libraries of rsync from looking for files. After the chroot, each path leads into the app's data,
+// where the app's user could put a configuration, or code for root. Even /dev/null does.
+func daemonEnvironment() []string {
+	nowhere := "/" + strings.Repeat("x", unix.NAME_MAX+1) // no file can have this name
+	return []string{
+		"TZ=UTC0",       // otherwise each line for the log reads /etc/localtime
+		"OPENSSL_CONF=", // rsync 3.2.7 sets OpenSSL up only after the chroot
+		"OPENSSL_MODULES=" + nowhere,
+		"OPENSSL_ENGINES=" + nowhere,
+		"OPENSSL_FIPS_MODE_SWITCH_PATH=" + nowhere, // Ubuntu's OpenSSL loads a module if a file in /proc says so
+	}
+}
+
 // clientCommand fetches into a directory. Its "remote shell" joins it to descriptor 3.
 func clientCommand(into dir, options ...string) *exec.Cmd {
 	cmd := exec.Command("rsync", "-dlptgoDHAXS", "--inplace", "--modify-window=-1",
 		"--blocking-io", "--rsh=sh -c 'exec 5<&0; cat <&5 >&3 & exec cat <&3'")
+	if os.Geteuid() == 0 { // otherwise rsync takes only the attributes of users
+		// The first such filter replaces rsync's own rule, which leaves the ACLs to -A.
+		for _, prefix := range append([]string{"system."}, localAttributes...) {
+			cmd.Args = append(cmd.Args, "--filter=-x /"+prefix+"**")
+		}
+	}
 	cmd.Args = append(cmd.Args, options...)
 	cmd.Args = append(cmd.Args, "owner::data/", ".")
 	cmd.Dir = procPath(int(into))

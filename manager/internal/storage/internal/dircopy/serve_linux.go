@@ -153,6 +153,7 @@ func (s Source) runDaemon(t *talk, root *os.File, urgent bool) error {
 	defer func() { _ = os.Remove(config) }()
 	cmd := exec.Command("rsync", "--server", "--daemon", "--config="+config, ".")
 	cmd.Dir = "/"
+	cmd.Env = daemonEnvironment()
 	cmd.ExtraFiles = []*os.File{root}
 	connect := func(socket *os.File) { cmd.Stdin, cmd.Stdout = socket, socket }
 	_, broken := rsync{cmd: cmd, sender: true, urgent: urgent, connect: connect}.run(t) // the standby reports the daemon's errors

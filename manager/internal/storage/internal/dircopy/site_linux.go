@@ -59,8 +59,9 @@ type site struct {
 	opened []dir
 }
 
-func (k *Keeper) openSite(path string, create bool) (*site, error) {
-	root, err := resolve(path, create)
+// openSite makes a missing target only if it gets a builder.
+func (k *Keeper) openSite(path string, b *builder) (*site, error) {
+	root, err := resolveWith(path, b)
 	if err != nil {
 		return nil, err
 	}
@@ -89,13 +90,19 @@ func (s *site) hold(d dir, err error) (dir, error) {
 	return d, err
 }
 
-// canWorkBeside tries whether files can move between the target and its parent. Mounts, quotas and rights may forbid that.
+// canWorkBeside tries whether files can move between the target and its parent. Mounts and rights may forbid that.
+// Quotas and encryption may forbid only one direction.
 func (s *site) canWorkBeside() bool {
 	parent, err := s.target.root.sub("..")
 	if err != nil {
 		return false
 	}
 	defer parent.close()
+	ours, _ := s.target.root.stat("") // then the probe fails too
+	above, _ := parent.stat("")
+	if ours.is(encrypted) || above.is(locked) || parent.project() != s.target.root.project() {
+		return false
+	}
 	fd, err := s.target.root.open(".", unix.O_TMPFILE|unix.O_WRONLY)
 	if err != nil {
 		return false
@@ -106,7 +113,7 @@ func (s *site) canWorkBeside() bool {
 	return parent.unlink(name) == nil && (err == nil || err == unix.EEXIST)
 }
 
-// private opens a directory that only the node's user can enter.
+// private opens a directory that only the node's user can enter, for files from any part of the target.
 func (d dir) private(name string, create bool) (dir, error) {
 	open := d.sub
 	if create {
@@ -124,6 +131,9 @@ func (d dir) private(name string, create bool) (dir, error) {
 	if err != nil {
 		sub.close()
 		return noDir, err
+	}
+	if create {
+		_ = sub.setProject(0) // so it takes the files of all projects; a node that can't do that has copied only one
 	}
 	return sub, nil
 }

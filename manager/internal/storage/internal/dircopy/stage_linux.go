@@ -17,6 +17,10 @@ import (
 // vanishedMax limits the memory for vanished files.
 const vanishedMax = 100_000
 
+// beforeRsync is the mode of a directory that rsync finds in place. If rsync itself had to set the sticky bit,
+// it would take the rights of the directory's group out of an ACL.
+const beforeRsync = 0o700 | unix.S_ISVTX
+
 // order is a nameless file with the paths for one run of rsync.
 type order struct {
 	file  *os.File
@@ -68,7 +72,11 @@ func (f *fetch) fillStage() error {
 		defer release(o.file)
 		orders[s] = o
 	}
-	if err := f.writeOrders(orders); err != nil {
+	projects := &mirror{target: &f.target, stage: &f.stage, known: map[string]project{}}
+	if err := f.writeOrders(orders, projects); err != nil {
+		return err
+	}
+	if err := projects.mark(); err != nil {
 		return err
 	}
 	if err := f.fetchOrder(orders[transfer], "--ignore-times"); err != nil {
@@ -78,16 +86,19 @@ func (f *fetch) fillStage() error {
 		return err
 	}
 	f.stage.close() // rsync may have replaced directories
+	if err := projects.sweep(f.talk.ctx); err != nil {
+		return err
+	}
 	f.vanished = map[look]bool{}
 	return f.plan.update(false, func(e *entry) error { return about(e.path, f.noteArrival(e)) })
 }
 
-func (f *fetch) writeOrders(orders map[step]*order) error {
+func (f *fetch) writeOrders(orders map[step]*order, projects *mirror) error {
 	spares, err := f.spare.root.names()
 	if err != nil {
 		return err
 	}
-	var need int64
+	var need amount
 	counted := map[int64]bool{}
 	err = f.plan.each(func(e entry) error {
 		e.step = f.stepOf(e)
@@ -95,13 +106,23 @@ func (f *fetch) writeOrders(orders map[step]*order) error {
 			return nil
 		}
 		if e.path == top {
-			return f.runClient(clientCommand(f.twin, "--exclude=*"))
+			return f.fetchTwin()
+		}
+		nearestDir := e.path
+		if !e.theirs.isDir() {
+			nearestDir, _ = split(e.path)
+		}
+		if _, err := projects.follow(nearestDir); err != nil {
+			return err
 		}
 		if e.theirs.isRegular() {
 			e.step = f.lendBasis(e, len(spares) > 0)
 		}
 		if e.step == transfer && !counted[e.theirs.inode] {
-			need += min(e.theirs.size, e.theirs.allocated)
+			need.bytes += min(e.theirs.size, e.theirs.allocated)
+			if !e.ours.isDir() { // a copy that only deletes fetches such directories too
+				need.inodes++
+			}
 			f.meter.expected += e.theirs.size
 		}
 		if e.theirs.is(linked) {
@@ -118,6 +139,14 @@ func (f *fetch) writeOrders(orders map[step]*order) error {
 	return roomOf(f.work).admit(need)
 }
 
+// fetchTwin gets the attributes of the top directory.
+func (f *fetch) fetchTwin() error {
+	if err := unix.Fchmod(int(f.twin), beforeRsync); err != nil {
+		return err
+	}
+	return f.runClient(clientCommand(f.twin, "--exclude=*"))
+}
+
 // lendBasis links an older version of a file into the basis, and returns the step that fits it.
 func (f *fetch) lendBasis(e entry, hasSpares bool) step {
 	if hasSpares && e.step == transfer {
@@ -125,7 +154,7 @@ func (f *fetch) lendBasis(e entry, hasSpares bool) step {
 		spare, _ := f.spare.stat(path) // then there is none
 		if spare.isRegular() && !spare.is(linked) && spare.size >= min(e.ours.size, e.theirs.size) {
 			f.link(&f.spare, path, e.path)
-			if e.theirs.is(linked) {
+			if e.theirs.is(linked) || f.spare.hasCapability(path) {
 				return transfer
 			}
 			return stepFrom(spare, e.theirs)

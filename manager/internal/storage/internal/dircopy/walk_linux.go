@@ -2,6 +2,8 @@ package dircopy
 
 import (
 	"errors"
+	"fmt"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -12,7 +14,18 @@ import (
 // tick is how far the time of a file may lag behind the clock.
 const tick = 10 * time.Millisecond
 
-var errMount = errors.New("a mount point or a subvolume inside the data can't be copied. Mount it outside the data")
+const (
+	pathMax  = unix.PathMax - 64 // bytes; rsync needs room for a prefix
+	depthMax = 1000              // names in a path; rsync 3.5 stops at 1,024
+)
+
+var (
+	errMount   = errors.New("a mount point or a subvolume inside the data can't be copied. Mount it outside the data")
+	errTooLong = fmt.Errorf("this path is too long to be copied: the limit is %d bytes. Shorten or remove it", pathMax)
+	errTooDeep = fmt.Errorf("this path is too deep to be copied: the limit is %d levels. Move it up, or remove it", depthMax)
+)
+
+func depthOf(path string) int { return strings.Count(path, "/") + 1 }
 
 // found is a file that a walk has reached.
 type found struct {
@@ -74,8 +87,10 @@ func (w *walker) child(d dir, name, path string) error {
 		return nil
 	case v.is(mounted):
 		return about(path, errMount)
-	case len(path) > unix.PathMax-64: // rsync needs room for a prefix
-		return about(path[:64]+"...", unix.ENAMETOOLONG)
+	case len(path) > pathMax:
+		return about(path, errTooLong)
+	case depthOf(path) > depthMax:
+		return about(path, errTooDeep)
 	}
 	if err := w.visit(found{v, d, name, path}); err != nil || !v.isDir() {
 		return err

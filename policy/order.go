@@ -28,7 +28,7 @@ type Order struct {
 	Force  bool        `json:"force,omitempty"`  // drain: also stop apps that no other node can run
 	Run    string      `json:"run,omitempty"`    // forget: the node's last session, or else its last process
 
-	LoseData bool `json:"lose_data,omitempty"` // drain: also move apps to incomplete copies of their data
+	LoseData bool `json:"lose_data,omitempty"` // drain, undrain, resume: apps may start on incomplete copies of their data
 
 	Node   node.Name    `json:"node"`   // the node that wrote the order
 	ID     Nonce        `json:"id"`     // lets that node recognise its write

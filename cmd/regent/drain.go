@@ -162,6 +162,9 @@ func newUndrain() *cobra.Command {
 		Long: `Lets a drained node run apps again. Its local apps start. An app moves back if the node comes
 earlier in the app's list, as it does when a node returns.
 
+If an app would start at once on this node's incomplete copy of its data, the command changes
+nothing, unless you add --lose-data.
+
 If the node is a voter, the command then waits until it is up and has a complete copy of the
 records. So after exit code 0, you may stop the next machine. If the voter stays down for a
 minute, the exit code is 1.`,
@@ -184,6 +187,7 @@ minute, the exit code is 1.`,
 		},
 	}
 	cmd.Flags().BoolVar(&noWait, "no-wait", false, "don't wait for a voter's copy")
+	cmd.Flags().BoolVar(&r.LoseData, "lose-data", false, loseDataAtStart)
 	t.bind(cmd)
 	return cmd
 }

@@ -18,9 +18,26 @@ import (
 // An order is a command for the whole cluster that lasts: start, stop, drain, pause and their opposites.
 // Any node can take it.
 
+const loseDataAtStart = "also let apps start on incomplete copies, and lose their latest writes"
+
+// nodeForOrder returns the node that gets an order. That node checks whether a resume or an undrain would lose data, and
+// version 0.5.0 does not. So during an upgrade, these orders go to a node with the version of this command.
+func nodeForOrder(doc *status.Document, verb, version string) node.Name {
+	usual := doc.NodeForOrders()
+	if verb != service.VerbResume && verb != service.VerbUndrain || doc.FindNode(usual).Version == version {
+		return usual
+	}
+	for _, n := range doc.Nodes {
+		if n.Version == version && n.State == status.NodeUp && !n.Hidden {
+			return n.Name
+		}
+	}
+	return usual
+}
+
 // order gives an order to a node that is up. It returns the status afterwards, or nil if no node answers.
 func (c *client) order(ctx context.Context, doc *status.Document, r service.Request) (*status.Document, error) {
-	n := doc.NodeForOrders()
+	n := nodeForOrder(doc, r.Verb, thisVersion().Version)
 	r.User = userName()
 	if err := r.CheckOrder(); err != nil { // a node's refusal would look like that of an older node
 		return nil, usage(r.Verb, "%w", err)

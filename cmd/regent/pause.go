@@ -53,7 +53,10 @@ func newResume() *cobra.Command {
 		Annotations: changes(access.Operator),
 		Short:       "End a pause, so that apps fail over and move back again",
 		Long: `Ends the pause of one app, or the pause of the whole cluster. The command lists the moves that
-had to wait. If a move is still needed, it happens now.`,
+had to wait. If a move is still needed, it happens now.
+
+If an app would start at once on an incomplete copy of its data, the command changes nothing,
+unless you add --lose-data. When a pause ends by itself, such an app fails over as usual.`,
 		Example: `  regent resume
   regent resume myapp`,
 		PreRunE: readApp(&r.App),
@@ -61,6 +64,7 @@ had to wait. If a move is still needed, it happens now.`,
 			return resumedText(before, after, r.App)
 		}),
 	}
+	cmd.Flags().BoolVar(&r.LoseData, "lose-data", false, loseDataAtStart)
 	t.bind(cmd)
 	return cmd
 }

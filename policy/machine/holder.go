@@ -174,9 +174,28 @@ func (m *Machine) leavesNoFinalStamp(h holding) bool {
 }
 
 func (m *Machine) waitEnds(h holding, n node.Name) Instant {
+	return m.waitEndsIf(m.pauseOf(m.placer(h.app)) != nil, h, n)
+}
+
+// leavesByDrain reports whether only a drain would bring the app to node n. The drained node need not be the holder:
+// a job has no data of its own on its owner until it has run there.
+func (m *Machine) leavesByDrain(paused bool, h holding, n node.Name) bool {
+	if paused && m.isDrained(h.holder) {
+		return true
+	}
+	head := m.placer(h.app)
+	home := head.home()
+	if home == h.holder || home == n || !m.isDrained(home) || m.isDrainedWithLoss(home) {
+		return false
+	}
+	forcedOut := orderAbout(m, policy.KeyDrain, home).Force && m.reportOf(head, home).phase == PhaseUp
+	return paused || forcedOut || m.liveOwner(head) == home
+}
+
+func (m *Machine) waitEndsIf(paused bool, h holding, n node.Name) Instant {
 	head := m.placer(h.app)
 	p := appdata.Patience{Timeout: appdata.Forever, Commanded: head.isStopped() || head.startedAgain()}
-	if m.pauseOf(head) != nil && m.isDrained(h.holder) { // only the drain lets the app leave
+	if m.leavesByDrain(paused, h, n) {
 		p.Commanded = true
 	}
 	p.Database = m.dataOn(h.app, n).Copy.Waits

@@ -140,7 +140,7 @@ type (
 		Voters    []node.Name        // forget: the present voters, which the machine does not know
 		For       time.Duration      // drain, pause: end by itself after this time; 0: never
 		Force     bool               // drain: also stop apps that no other node can run
-		LoseData  bool               // drain, takeover: an app may move to an incomplete copy of its data
+		LoseData  bool               // drain, undrain, resume, takeover: an app may start on an incomplete copy of its data
 		Reason    string             // the operator's words
 		By        string             // the operator who gave the command; empty: a program or a boot option did
 		Permitted bool               // for permit: the new permission

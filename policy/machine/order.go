@@ -183,7 +183,9 @@ func (m *Machine) refuseOrder(c *call) *Refusal {
 	case policy.OrderDrain:
 		return cmp.Or(m.refuseUnknownNode(n), m.refuseOlderNodes(), m.refuseEarlierEnd(c), m.refuseDrain(n, o.Force))
 	case policy.OrderUndrain:
-		return m.refuseUnknownNode(n)
+		return cmp.Or(m.refuseUnknownNode(n), m.refuseUndrain(c))
+	case policy.OrderResume:
+		return m.refuseResume(c)
 	case policy.OrderForget:
 		return cmp.Or(m.refuseUnknownNode(n), m.refuseForget(n, c.Voters))
 	}

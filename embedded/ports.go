@@ -195,7 +195,7 @@ func (c *clientConn) handshake() (io.Reader, error) {
 	}
 	cert := c.ConnectionState().PeerCertificates[0]
 	if cred.HasAllRights(cert) {
-		return c.Conn, c.nodes.add(c)
+		return c.nodes.watch(c, cert.Subject.CommonName)
 	}
 	f := newFilter(c.Conn, c.logFiltered)
 	f.relayed = strings.HasSuffix(cert.Subject.CommonName, relay.Mark)
@@ -216,27 +216,62 @@ func (c *clientConn) Close() error {
 	return nil
 }
 
-// nodeConns are the connections of other nodes.
+// nodeConns are the connections of other nodes, and of other clients that write the store.
 type nodeConns struct {
 	self    string // a node that has become a voter while it ran reaches its own server through the port
 	refused atomic.Bool
 	open    sync.Map // the keys are *clientConn
 }
 
-func (n *nodeConns) add(c *clientConn) error {
+// watch returns the reader for a client with all rights.
+func (n *nodeConns) watch(c *clientConn, certified string) (io.Reader, error) {
 	// The certificate names the connection, for example "n1@a (requests)". Only names of nodes have an @.
-	name, _, _ := strings.Cut(c.ConnectionState().PeerCertificates[0].Subject.CommonName, " (")
-	if name == n.self || !strings.Contains(name, "@") {
-		return nil
+	switch name, _, _ := strings.Cut(certified, " ("); {
+	case name == n.self:
+		return c.Conn, nil
+	case strings.Contains(name, "@"):
+		return c.Conn, n.add(c)
 	}
+	return &firstWrite{in: c.Conn, before: func() error { return n.add(c) }}, nil
+}
+
+func (n *nodeConns) add(c *clientConn) error {
 	if n.open.Store(c, nil); n.refused.Load() {
 		return io.EOF
 	}
 	return nil
 }
 
-// RefuseNodes closes and refuses the connections of all other nodes. People
-// and apps stay connected. Pass false to undo this.
+// storeWrite is in the first line of each write to the records, with or without headers.
+const storeWrite = "PUB $KV.regent_"
+
+// firstWrite notices when a client begins to write the records. Nothing else tells a candidate of "regent run" from a
+// command: they can have the same certificate and the same login.
+type firstWrite struct {
+	in     io.Reader
+	before func() error // called once, before the server gets that write; an error ends the connection
+	found  bool
+	tail   []byte // the end of the last read, because a read may end in the middle of storeWrite
+}
+
+func (w *firstWrite) Read(p []byte) (int, error) {
+	n, err := w.in.Read(p)
+	if w.found {
+		return n, err
+	}
+	seen := append(w.tail, p[:n]...)
+	w.found = bytes.Contains(seen, []byte(storeWrite))
+	w.tail = append(seen[:0], seen[max(len(seen)-len(storeWrite), 0):]...)
+	if w.found {
+		if refusal := w.before(); refusal != nil {
+			return 0, refusal
+		}
+	}
+	return n, err
+}
+
+// RefuseNodes closes and refuses the connections of all other nodes, and of any other client that writes the records,
+// such as "regent run". People and apps stay connected. Pass false to undo this.
 func (s *Server) RefuseNodes(refuse bool) {
 	if s.nodes.refused.Store(refuse); refuse {
 		for c := range s.nodes.open.Range {

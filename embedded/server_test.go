@@ -407,3 +407,40 @@ func TestServerThatRefusesNodesAdmitsItsOwnNode(t *testing.T) {
 		}
 	}
 }
+
+// A candidate of "regent run" has the same login as a command, which must still reach the voter during a recovery.
+func TestServerThatRefusesNodesRefusesOtherWritersOfTheRecords(t *testing.T) {
+	s := embeddedtest.StartWith(t, embeddedtest.Options(t, "n1@test"))
+	connect := func() *nats.Conn {
+		return embeddedtest.Connect(t, s.Authority(), s.ClientURL(), func(o *nats.Options) error {
+			o.AllowReconnect = false
+			return nil
+		})
+	}
+	reader, earlier := connect(), connect()
+	records, err := reader.SubscribeSync("$KV.regent_default.>")
+	if err = errors.Join(err, reader.Flush()); err != nil {
+		t.Fatal(err)
+	}
+	write := func(nc *nats.Conn, value string) error {
+		m := &nats.Msg{Subject: "$KV.regent_default.app.web", Header: nats.Header{"A": {"b"}}, Data: []byte(value)}
+		return errors.Join(nc.PublishMsg(m), nc.Flush())
+	}
+	if err := write(earlier, "before"); err != nil {
+		t.Fatal(err)
+	}
+	s.RefuseNodes(true)
+	wait.For(t, "the earlier writer is disconnected", earlier.IsClosed)
+	if write(connect(), "during") == nil {
+		t.Error("a new client can write")
+	}
+	s.RefuseNodes(false)
+	if err := write(connect(), "after"); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{"before", "after"} {
+		if m, err := records.NextMsg(time.Minute); err != nil || string(m.Data) != want {
+			t.Fatalf("the reader gets %v and %v, want %q", m, err, want)
+		}
+	}
+}

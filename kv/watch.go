@@ -16,6 +16,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/policy/replica"
 	"github.com/regent/regent/policy"
 )
 
@@ -182,7 +183,7 @@ func (w *watch) follow(ctx context.Context) (lost error) {
 	if w.store.opts.Unsynced {
 		asking.Go(func() { w.store.noteTerm(ctx) })
 	}
-	check := cmp.Or(w.store.opts.Check, 5*time.Second)
+	check := cmp.Or(w.store.opts.Check, replica.CheckEvery)
 	tick := time.Tick(check)
 	type reply struct {
 		leader policy.Revision

@@ -238,6 +238,7 @@ Use it only if the other voters will never come back. If one of them can start a
 then nothing is lost.
 
 The voters that are left may lack the latest changes to the records and to the data of apps.
+The command waits for the longest lease, and for at least 7 s, so that no second copy can start.
 All apps start again, with much higher epochs. Afterwards, add voters with: regent voters NODE...`,
 		Example: `  regent recover
   regent recover --yes`,

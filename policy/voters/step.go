@@ -78,7 +78,7 @@ func Next(r Roster, s State) Step {
 		return Step{Remove, lost[0], fmt.Sprintf("removing %s, which is down", lost[0])}
 	}
 	if r.Recovering {
-		return Step{Action: Fence, Why: "raising the epochs of all apps"}
+		return Step{Action: Fence, Why: "waiting for the old leases to end"}
 	}
 	if gone := without(without(r.Seated(), want), s.Members); len(gone) > 0 {
 		return Step{Dismiss, gone[0], fmt.Sprintf("stopping the server of %s", gone[0])}

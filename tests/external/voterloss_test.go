@@ -236,7 +236,11 @@ func TestRecoverOnANewVoter(t *testing.T) {
 	v.nodes["node1"].Kill()
 	v.nodes["node2"].Kill()
 	v.recoverSays("switched off: node1@lxw, node2@lxw")
-	v.must("recover", "--yes", "--timeout", "30s")
+	begin := time.Now()
+	v.must("recover", "--yes", "--timeout", "60s")
+	if took := time.Since(begin); took < 20*time.Second {
+		t.Errorf("the recovery has ended after %v, within the lease of 20 s", took)
+	}
 }
 
 // The survivor was down at the app's first start, so its copy has no record of the app.

@@ -2,6 +2,15 @@ package sim
 
 // voterTeeth break the decisions of a voter. The simulation has no voters, so the tables of policy must notice.
 var voterTeeth = []tooth{
+	{name: "quick recovery: it ends within a lease", pkg: "tests/machinetest", by: "TestARecoveryOutlastsTheLeaseOfALostClaim", edits: []edit{
+		{"internal/policy/replica/recovery.go", "s.State == policy.SessionLive", "s.State == policy.SessionLive && false"},
+	}},
+	{name: "quick recovery: it ends before a node notices", pkg: "tests/machinetest", by: "TestARecoveryWaitsUntilEachNodeHasNoticedTheLoss", edits: []edit{
+		{"internal/policy/replica/recovery.go", "wait := noticeMax", "wait := time.Second"},
+	}},
+	{name: "quick recovery: a candidate writes meanwhile", pkg: "embedded", by: "TestServerThatRefusesNodesRefusesOtherWritersOfTheRecords", edits: []edit{
+		{"embedded/ports.go", "w.found = bytes.Contains(seen, []byte(storeWrite))", ""},
+	}},
 	{name: "repair: a copy is deleted while another voter is incomplete", pkg: "policy/repair", by: "TestLastGoodCopyIsNeverDeleted", edits: []edit{
 		{"policy/repair/repair.go", "return len(incomplete) == 0", "return true"},
 	}},

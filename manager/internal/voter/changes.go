@@ -55,6 +55,7 @@ type Changes struct {
 	downSince             map[node.Name]time.Time
 	said                  string
 	unapplied, unfinished lastingError
+	recovery              recoveryWait
 }
 
 // lastingError logs once that an action has failed in all its attempts for some time.
@@ -152,6 +153,7 @@ func (v *Changes) work(ctx context.Context, server *embedded.Server) error {
 		if err := v.recoveryBegun(ctx, r, server); err != nil {
 			return err
 		}
+		v.recovery.begin(r.Era, v.Seat.Clock.Now())
 		if leader == "" {
 			return server.Rescue(len(r.Seats))
 		}
@@ -196,6 +198,9 @@ func (v *Changes) work(ctx context.Context, server *embedded.Server) error {
 	case step.Action == voters.Rest, step.Action == voters.Wait:
 		return v.replace(ctx, r, rev, state, downFor)
 	case step.Action == voters.Fence:
+		if over, err := v.recovery.isOver(ctx, v.Store.Opened(), v.Seat.Clock.Now()); !over {
+			return err
+		}
 		if err := v.Store.Opened().ShortenLeases(ctx, r); err != nil {
 			return err
 		}

@@ -100,6 +100,14 @@ func Namespace(pid int, kind string) string {
 	return name
 }
 
+// Activity returns a text that changes while a process reads or writes.
+func Activity(pid int) string {
+	if io := read(procFile(pid, "io")); io != "" {
+		return io
+	}
+	return read(procFile(pid, "stat")) // this kernel does not count I/O
+}
+
 // OOMScore returns the oom_score_adj of a process.
 func OOMScore(pid int) int {
 	score, _ := strconv.Atoi(strings.TrimSpace(read(procFile(pid, "oom_score_adj"))))

@@ -3,16 +3,15 @@ package dircopy
 // How is a change found that leaves no trace in a file's size and times?
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"hash/crc32"
 	"math"
-	"os"
-	"strconv"
 	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/internal/procinfo"
 )
 
 const (
@@ -50,17 +49,11 @@ func recentMappings() mappings {
 
 func findMappings() mappings {
 	m := mappings{at: time.Now(), inodes: map[int64]bool{}}
-	processes, _ := os.ReadDir("/proc") // without it, rsync fails
-	for _, p := range processes {
-		text, _ := os.ReadFile("/proc/" + p.Name() + "/maps") // it may have ended, or be another user's
-		for line := range bytes.Lines(text) {
-			_, rest, _ := bytes.Cut(line, []byte(" "))
-			if len(rest) < 4 || rest[1] != 'w' || rest[3] != 's' {
-				continue
-			}
-			if fields := bytes.Fields(rest); len(fields) > 3 {
-				inode, _ := strconv.ParseUint(string(fields[3]), 10, 64)
-				m.inodes[int64(inode)] = true
+	pids, _ := procinfo.All() // without /proc, rsync fails
+	for _, pid := range pids {
+		for _, part := range procinfo.Mappings(pid) { // it may have ended, or be another user's
+			if part.Perms.Write && part.Perms.Shared {
+				m.inodes[int64(part.Inode)] = true
 			}
 		}
 	}

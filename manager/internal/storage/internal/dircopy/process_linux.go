@@ -3,6 +3,7 @@ package dircopy
 import (
 	"context"
 	"fmt"
+	"math"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,6 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/internal/procinfo"
 	"github.com/regent/regent/manager/run/samehost"
 )
 
@@ -91,20 +93,14 @@ func (p *process) signal(s unix.Signal) {
 	}
 }
 
-// family returns the directories in /proc of a process and its descendants.
-func family(pid int) []string {
-	all := []string{fmt.Sprint("/proc/", pid)}
-	for _, child := range samehost.Children(pid) {
-		all = append(all, family(child)...)
-	}
-	return all
-}
+// family returns the process and its descendants.
+func (p *process) family() []int { return procinfo.Descendants(p.pid, math.MaxInt) }
 
 // demote takes the node's privileges from the processes. Errors mean that they have ended, or are low already.
 func (p *process) demote(urgent bool) {
 	const ioGroup, lowestBestEffort = 2, 2<<13 | 7 // the idle class could wait for ever
-	for _, path := range family(p.pid) {
-		_ = os.WriteFile(path+"/oom_score_adj", []byte("500"), 0)
+	for _, pid := range p.family() {
+		_ = os.WriteFile(fmt.Sprintf("/proc/%d/oom_score_adj", pid), []byte("500"), 0)
 	}
 	if urgent {
 		_ = unix.Setpriority(unix.PRIO_PGRP, p.pid, 0)
@@ -116,15 +112,11 @@ func (p *process) demote(urgent bool) {
 
 // activity returns a text that changes while the processes work.
 func (p *process) activity() string {
-	var all []byte
-	for _, path := range family(p.pid) {
-		text, err := os.ReadFile(path + "/io")
-		if err != nil {
-			text, _ = os.ReadFile(path + "/stat") // this kernel does not count I/O
-		}
-		all = append(all, text...)
+	var all []string
+	for _, pid := range p.family() {
+		all = append(all, procinfo.Activity(pid))
 	}
-	return string(all)
+	return strings.Join(all, "")
 }
 
 // shortLine makes a text fit for a status. It keeps the end, where the cause is.

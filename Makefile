@@ -1,7 +1,7 @@
 # The commands for work on regent. .ci/run uses them, too. "make help" lists each target that has a remark after two #.
 
 .DEFAULT_GOAL := build
-.PHONY: help vuln build package packer installation copies rsyncs compose-5 compose-containerd demo demo-fast test test-packages test-stories system privileged as-user external oldest-server newest-servers voter-server screens pictures freeze scripted-night api upgrade upgrade-last long race lint model sim sim-large teeth conformance fuzz bench bench-run bench-units bench-copies bench-quick chaos chaos-short chaos-address chaos-leases chaos-pauses chaos-jobs chaos-run examples soak soak-calm vm night clean
+.PHONY: help vuln build package packer installation copies rsyncs compose-5 compose-containerd demo demo-fast compile-tests test test-packages test-stories system privileged as-user external oldest-server newest-servers voter-server screens pictures freeze scripted-night api upgrade upgrade-last long race lint model sim sim-large teeth conformance fuzz bench bench-run bench-units bench-copies bench-quick chaos chaos-short chaos-address chaos-leases chaos-pauses chaos-jobs chaos-run examples soak soak-calm vm night clean
 
 # The version is in cmd/regent/version.go. Go adds the commit. If git refuses to read this
 # directory, that step would fail the build. BUILDVCS then turns it off.
@@ -61,26 +61,40 @@ export RAPID_SEED ?= 1
 # SLOW=1 adds the slow tests. More flags for go test: make test TESTFLAGS=-v
 # "make lint" runs vet. Most tests wait, so more of them run in parallel than there are cores.
 SHORT  = $(if $(SLOW),,-short)
-GOTEST = go test -vet=off -count=1 -timeout 20m $(SHORT) $(TESTFLAGS)
+FLAGS_OF_TESTS = -vet=off -count=1 -timeout 20m $(SHORT) $(TESTFLAGS)
+GOTEST = go test $(FLAGS_OF_TESTS)
 # $(call GATE,PACKAGES) runs tests of whole systems. With AGAIN=0 it repeats none.
 GATE   = tests/gate/run '$(1)' -vet=off -timeout $(if $(SLOW),60m,30m) $(TESTFLAGS)
+
+# CI runs no test twice. "make test RECORD=/FILE" writes the results of its packages to a file. With EXCEPT=/FILE, the targets
+# system, privileged and test-packages leave out the tests that are finished there. tests/gate/rest has the rules.
+GOTESTSUM = go -C tests/internal/tools tool -n gotestsum
+RECORDING = "$$($(GOTESTSUM))" --format=pkgname --format-hide-empty-pkg --hide-summary=skipped --jsonfile='$(RECORD)' --
+REST      = $(if $(EXCEPT),-exec="'$(CURDIR)/tests/gate/rest' '$(EXCEPT)' $(RESTFLAGS)")
+
+# Fills Go's cache with the tests and the program that records them. It links no test.
+compile-tests:
+	go list -export -deps -test $(TESTFLAGS) $(ONLY) >/dev/null
+	$(GOTESTSUM) >/dev/null
 
 test: ## run this after each change; needs only Go, and takes two to three minutes on two cores
 	@$(MAKE) --no-print-directory -k -j2 test-packages test-stories
 
 # Most of these tests have small heaps, so Go would collect garbage all the time.
 test-packages:
-	@GOGC=400 TEST_LEFT_TO_SYSTEM='$(MIXED)' $(GOTEST) -p 4 -parallel 4 $(PACKAGES)
+	@GOGC=400 TEST_LEFT_TO_SYSTEM='$(MIXED)' $(if $(RECORD),$(RECORDING),go test) $(FLAGS_OF_TESTS) $(REST) -p 4 -parallel 4 $(PACKAGES)
 
 test-stories:
 	@$(GOTEST) -parallel 2 -run '^($(STORIES))$$' ./tests/integration
 
 system: ## the tests of whole systems that "make test" leaves out; downloads gotestsum and the nats CLI
-	@$(call GATE,$(SYSTEM) $(MIXED)) -p 2 -parallel 5 -skip '^($(STORIES))$$'
+	@$(call GATE,$(SYSTEM) $(MIXED)) $(REST) -p 2 -parallel 5 -skip '^($(STORIES))$$'
 
 # The tests of cgroups, addresses, mounts and other users skip themselves unless they run as root.
+# The packages in MIXED are left to "make system".
+PRIVILEGED = ./bus/cred ./cmd/regent/nodefile ./internal/procinfo ./manager/internal/... ./manager/run/...
 privileged: ## the part of "make test" that is different for root
-	@$(MAKE) --no-print-directory test ONLY='./bus/cred ./cmd/regent/nodefile ./manager/internal/... ./manager/run/...'
+	@$(MAKE) --no-print-directory test RESTFLAGS=-imports ONLY='$(filter-out $(shell go list $(MIXED)),$(shell go list $(PRIVILEGED)))'
 
 external: ## a part of "make system": external NATS, other voters, new cookies
 	$(call GATE,./tests/external) -parallel 6
@@ -153,7 +167,7 @@ RACELESS = ./tests/external ./tests/run ./tests/examples ./tests/gate ./examples
 	./policy/... ./internal/policy/... ./tests/machinetest ./tests/sim/... ./tests/model/... ./tests/internal/scenario ./tests/arch
 RACE    ?= ./...
 RACING   = $(filter-out $(shell go list $(RACELESS)),$(shell go list $(RACE)))
-RACE_PACKAGES = $(filter $(PACKAGES),$(RACING))
+RACE_PACKAGES = $(filter-out $(RACE_SYSTEMS),$(filter $(PACKAGES),$(RACING)))
 RACE_SYSTEMS  = $(filter $(shell go list $(SYSTEM) $(MIXED)),$(RACING))
 race: ## the tests with the race detector; RACE=./manager/... selects packages, and SLOW=1 works here too
 	@$(if $(RACE_PACKAGES),TEST_LEFT_TO_SYSTEM='$(MIXED)' $(GOTEST) -race -p 2 -parallel 2 $(RACE_PACKAGES))

@@ -19,6 +19,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent"
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/internal/testkit/wait"
 )
 
@@ -193,7 +194,7 @@ func TestAFunctionThatEndsEarlyIsCalledAgain(t *testing.T) {
 	}
 	l.run(0, c)
 	want := int32(5) // more than the limit of restarts, after which the node pauses for ten seconds
-	if testing.Short() {
+	if scope.Short(t) {
 		want = 2
 	}
 	for name, count := range calls {

@@ -14,19 +14,31 @@ concurrency:
   cancel-in-progress: true
 
 jobs:
-  tests:
+  # Each part of .ci/run gets a machine of its own, so their clusters don't disturb one another.
+  ci:
+    name: ${{ matrix.part }}
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [tests, lint, screens, upgrade, chaos, installation, race]
     runs-on: ubuntu-24.04
-    timeout-minutes: 120
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@v5
         with:
           fetch-depth: 0 # the tests build each release
           persist-credentials: false
       - uses: actions/setup-go@v6
+        id: go
         with:
           go-version: "1.26"
           check-latest: true
-          cache: false # root has caches of its own
+          cache: false # it would keep one cache for all parts, but they compile with different flags
+      # The libraries take most of the compiler's time. A cache for each commit would soon exceed GitHub's quota.
+      - uses: actions/cache@v4
+        with:
+          path: ${{ runner.temp }}/go
+          key: ci-${{ matrix.part }}-${{ steps.go.outputs.go-version }}-${{ hashFiles('**/go.sum') }}
       - name: Prepare the runner
         run: |
           # The test machines see the runner's files, and each runs the runner's Docker, without its images.
@@ -40,8 +52,10 @@ jobs:
           sudo sed -i '/^XDG_/d' /etc/environment
           # Some apps run as "nobody", who can't enter the runner's home.
           sudo cp -r . /srv/regent
-      - name: Run the tests
-        run: sudo env "PATH=$PATH" /srv/regent/.ci/run
+      - name: Run the checks
+        run: sudo env "PATH=$PATH" "GOCACHE=$RUNNER_TEMP/go/build" "GOMODCACHE=$RUNNER_TEMP/go/modules" /srv/regent/.ci/run ${{ matrix.part }}
+      - name: Let the runner save root's cache
+        run: sudo chown -R "$(id -u)" "$RUNNER_TEMP/go"
 
   vulnerabilities:
     runs-on: ubuntu-24.04

@@ -14,6 +14,7 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/internal/testkit/bubble"
+	testscope "github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy/node"
 )
@@ -23,8 +24,9 @@ import (
 // its sender gets an error or a Down.
 func TestDeliveryGuaranteesHoldUnderFaults(t *testing.T) {
 	runs := 0
+	short := testscope.Short(t)
 	rapid.Check(t, func(rt *rapid.T) {
-		if runs++; runs > 15 && testing.Short() {
+		if runs++; runs > 15 && short {
 			return // each run sends thousands of messages
 		}
 		x := trial{

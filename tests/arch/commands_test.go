@@ -58,7 +58,6 @@ var notRun = map[string]string{
 	"make bench-run":    "a part of make bench",
 	"make bench-units":  "a part of make bench",
 	"make bench-copies": "a part of make bench",
-	"make package":      "CI runs it as a part of make installation",
 	"make pictures":     "CI runs the same tests without writing: make screens",
 	"make freeze":       "make test runs the same tests without writing",
 	"make soak":         "of any length, by hand",

@@ -1,2 +1,3 @@
-// Package gate tests the script run, through which the Makefile runs all tests of whole systems.
+// Package gate tests two scripts. The Makefile runs all tests of whole systems through run.
+// With rest, a step of CI leaves out the tests that an earlier step has finished.
 package gate

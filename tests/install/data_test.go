@@ -7,6 +7,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/regent/regent/internal/testkit/scope"
 )
 
 // site is the app of docs/data.md. Its rows are the lines of one file.
@@ -97,7 +99,7 @@ func TestOwnCopies(t *testing.T) {
 	w.copyByHand(a, b)
 	b.asRoot(t, "regent drain regent@a; regent start web; regent undrain regent@a")
 	w.runsOn(b)
-	if testing.Short() {
+	if scope.Short(t) {
 		return
 	}
 	w.copies(b, a)

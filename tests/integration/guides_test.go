@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/guide"
 	"github.com/regent/regent/tests/internal/natscli"
@@ -42,7 +43,7 @@ func TestGuides(t *testing.T) {
 			h.Remove("myapp.conf")
 			h.Run("restart", "myapp") // may or may not see the first crash
 		case "nats-cli", "api":
-			if testing.Short() {
+			if scope.Short(t) {
 				continue // the nats CLI is a download
 			}
 			h.Env = append(h.Env, "nats="+natscli.Path(t))

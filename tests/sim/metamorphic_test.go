@@ -22,7 +22,7 @@ const metamorphicSeeds, metamorphicHours = 12, 0.5
 func sameSimulations(t *testing.T, change func(*Knobs) (changed bool), disturb func(*World)) {
 	t.Helper()
 	changed, simulations := 0, uint64(metamorphicSeeds)
-	if raceDetector || testing.Short() {
+	if raceDetector || scope.Short(t) {
 		simulations = 3
 	}
 	for seed := uint64(1); seed <= simulations; seed++ {

@@ -91,7 +91,7 @@ func TestSeed(t *testing.T) {
 // TestSim runs the same seeds on every machine, unless it gets a -duration.
 func TestSim(t *testing.T) {
 	hours, seeds := *flagHours, 2
-	if testing.Short() || raceDetector {
+	if scope.Short(t) || raceDetector {
 		hours, seeds = min(hours, 1), 10
 	}
 	began := time.Now()

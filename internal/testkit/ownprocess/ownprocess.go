@@ -46,6 +46,8 @@ func Done(t *testing.T, env ...string) bool {
 		t.Skip("SKIPPED: the test has skipped itself in its own process, for the reason above")
 	} else if !ended("PASS") {
 		t.Errorf("the test has not passed in its own process: %v", err)
+	} else if strings.Contains(string(out), "--- SKIP") {
+		t.Log("SKIPPED in part: a subtest has skipped itself") // "go test" does not see the child's subtests
 	}
 	return true
 }

@@ -33,3 +33,13 @@ func Slow(t testing.TB) {
 		t.Skip("SKIPPED: slow: SLOW=1")
 	}
 }
+
+// Short replaces [testing.Short] in a test that does less under -short, and does not skip itself.
+// It says so in the test's log. CI would otherwise take the test for finished, and never run all of it.
+func Short(t testing.TB) bool {
+	t.Helper()
+	if testing.Short() {
+		t.Log("SKIPPED in part: slow: SLOW=1")
+	}
+	return testing.Short()
+}

@@ -175,14 +175,18 @@ race: ## the tests with the race detector; RACE=./manager/... selects packages, 
 
 GOFILES = $(shell git ls-files --cached --others --exclude-standard '*.go' 2>/dev/null)
 
+# tests/bench/clientgo is left out: its one file would compile the client of Kubernetes.
+OTHER_MODULES = packaging tests/api tests/internal/tools
+
 # vet needs only the types of the compiled packages, so the compiler does not optimize them for other systems.
 CROSSVET = go vet -gcflags='all=-N -l -dwarf=false'
 lint: ## formatting, vet on three systems, staticcheck, modern Go
 	@out="$$(gofmt -l $(GOFILES))"; if [ -n "$$out" ]; then echo "gofmt: $$out"; exit 1; fi
-	go vet ./...
+	go vet -tags screens ./...
 	GOOS=windows $(CROSSVET) ./...
 	GOOS=darwin $(CROSSVET) ./manager/run/... # the rest is that of Linux or of Windows
-	staticcheck="$$(go -C tests/internal/tools tool -n staticcheck)" && "$$staticcheck" ./... && cd tests/api && go vet . && "$$staticcheck" .
+	staticcheck="$$(go -C tests/internal/tools tool -n staticcheck)" && "$$staticcheck" -tags screens ./... && \
+	for module in $(OTHER_MODULES); do (cd $$module && go vet ./... && "$$staticcheck" ./...) || exit 1; done
 	@out="$$(go fix -diff ./... 2>&1)"; if [ -n "$$out" ]; then echo "$$out"; exit 1; fi
 
 # Needs Go's database of vulnerabilities, from the Internet. For a copy of it: make vuln VULNFLAGS='-db file:///PATH'

@@ -29,7 +29,7 @@ type Survey struct {
 	Running    []RunningUnit `json:"running,omitempty"`
 	Unreleased []string      `json:"unreleased,omitempty"` // units that the node has taken from systemd, and that the files no longer name
 
-	Storage map[policy.App]string     `json:"storage,omitempty"` // what a Compose project fails to say about its data
+	Storage map[policy.App]string     `json:"storage,omitempty"` // the data that an app's keys fail to name
 	Heirs   map[policy.App]policy.App `json:"heirs,omitempty"`   // for a dropped app, the new app that names its data
 
 	Copies map[policy.App][]string `json:"copies,omitempty"` // the warnings for each app with the key copy_every; a list may be empty, but not nil

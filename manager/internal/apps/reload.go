@@ -132,6 +132,9 @@ func (r *Reloader) plan(c *config.Config) (config.Reload, error) {
 		if err := w.Refusal(); err != nil || spec != nil && !slices.Contains(spec.Nodes(), self) {
 			return err
 		}
+		if err := checkDataKind(w); err != nil {
+			return fmt.Errorf("%w: %w", config.ErrMachine, err)
+		}
 		return samehost.AwaitDisk(examineLimit(app), func() error {
 			problems := w.Problems()
 			if len(problems) > 0 && slices.Contains([]string{"unit", "compose", "mount", "floating_ip", "copy_every"}, problems[0].Key) {

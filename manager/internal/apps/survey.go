@@ -25,12 +25,16 @@ func (r *Reloader) survey(files *config.Config, plan config.Reload) *config.Surv
 	s.Specs = files.SpecsBeside(st.Specs, st.FirstVoters)
 	storage := async.Go(func() { s.Storage = r.surveyStorage(files) })
 	copies := async.Go(func() { s.Copies = r.surveyCopies(files) })
+	var linkWarnings map[policy.App]string
+	links := async.Go(func() { linkWarnings = r.surveyLinks(files) })
 	s.Running, s.Unreleased = r.runningUnits(files, plan.Config), r.unreleased(files)
 	s.Unreleased = slices.DeleteFunc(s.Unreleased, func(unit string) bool { // an earlier plan has named the others
 		return !slices.ContainsFunc(r.Agent.Config().Apps, func(a config.App) bool { return a.Unit == unit })
 	})
 	<-storage
 	<-copies
+	<-links
+	addLinkWarnings(&s, linkWarnings)
 	return &s
 }
 

@@ -60,3 +60,21 @@ func TestPodman(t *testing.T) {
 		})
 	}
 }
+
+// The user of the container has the number 901, which belongs to unrelated users on the machines.
+func TestCopiesOfAContainerKeepTheNumbersOfOwners(t *testing.T) {
+	rig.Slow(t)
+	t.Parallel()
+	const prepare = `[ $(hostname) = a ] || useradd -r -N -u 902 unrelated
+		[ $(hostname) != a ] || { useradd -r -N -u 901 unrelated; install -d -o 901 -m 700 /srv/db; install -o 901 /dev/null /srv/db/table; }
+		`
+	unit := strings.Replace(recipe(t, "ExecStart=/usr/bin/podman"), " --rm ", " --rm --volume=/srv/db:/db ", 1)
+	c := bootCluster(t, "httpd")
+	c.start(t, "{unit: web.service, data: /srv/db, copy_every: 1m, nats: false}",
+		withImage+prepare+"cat >/etc/systemd/system/web.service <<EOF\n"+unit+"EOF")
+	c.runsOn(t, c.a)
+	c.awaitCalm(t)
+	c.a.despite(t, electing, "sudo regent takeover web --to regent@b")
+	c.runsOn(t, c.b)
+	equal(t, "the owners on b", c.b.asRoot(t, "stat -c %u /srv/db /srv/db/table | xargs"), "901 901")
+}

@@ -26,7 +26,9 @@ type Data struct {
 	Every      time.Duration // 0: regent keeps no copies
 	Bandwidth  int64         // in bytes per second; 0: no limit
 	Databases  config.DatabaseCopies
-	NumericIDs bool
+	NumericIDs bool // even if the holder does not say so, because a node of 0.5.0 never does
+
+	KeepsNumbers func(context.Context) (bool, error) // do the owners of files keep their numbers, not their names?
 
 	MakeVolume func(context.Context, config.Storage) error
 	Check      func(path string) error // refuses a directory that must not be copied

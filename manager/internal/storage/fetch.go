@@ -141,7 +141,7 @@ func (a *attempt) copy(ctx context.Context) error {
 		return err
 	}
 	fetched, err := a.keeper.Fetch(ctx, counted{conn, &a.received}, dircopy.Request{
-		Targets: targets, Covers: begin.coversOf(wanted), Last: a.source.Round.Last, NumericIDs: a.data.NumericIDs,
+		Targets: targets, Covers: begin.coversOf(wanted), Last: a.source.Round.Last, NumericIDs: a.data.NumericIDs || begin.NumericIDs,
 		Progress: func(_ int64, percent int) { a.percent.Store(int64(percent)) },
 	})
 	if err != nil {

@@ -45,6 +45,9 @@ func (c *Copier) serve(ctx context.Context, conn net.Conn) error {
 	if err != nil {
 		return refuse(conn, err)
 	}
+	if begin.NumericIDs, err = data.KeepsNumbers(ctx); err != nil {
+		return refuse(conn, err)
+	}
 	if err := send(conn, begin); err != nil {
 		return err
 	}

@@ -61,6 +61,7 @@ func newHolder(t *testing.T) holder {
 	c.Of("web").configure(Data{
 		Dirs:  []Dir{{Name: "/data", Locate: locate, MaxLag: time.Hour, Kept: true}},
 		Every: time.Minute, Check: func(string) error { return nil },
+		KeepsNumbers: func(context.Context) (bool, error) { return false, nil },
 	})
 	return holder{c.Of("web"), dir}
 }
@@ -96,6 +97,9 @@ func TestTheHolderRefuses(t *testing.T) {
 		{"an unknown app", "b@h", "../etc", nil, "b@h is not in the list"},
 		{"without the key", "b@h", "web", func(h holder) { h.configure(Data{}) }, "lacks the key copy_every"},
 		{"a forbidden directory", "b@h", "web", func(h holder) { h.data.Check = func(string) error { return errors.New("it is /etc") } }, "it is /etc"},
+		{"an unknown rule for owners", "b@h", "web", func(h holder) {
+			h.data.KeepsNumbers = func(context.Context) (bool, error) { return false, errors.New("systemd hangs") }
+		}, "systemd hangs"},
 		{"a disk that is gone", "b@h", "web", func(h holder) { _ = os.RemoveAll(h.dir) }, "not as the app has left it"},
 		{"files that are gone", "b@h", "web", func(h holder) { _ = os.Remove(filepath.Join(h.dir, "page")) }, "not as the app has left it"},
 	} {

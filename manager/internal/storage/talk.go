@@ -26,6 +26,8 @@ type offer struct {
 	Missing []int           `json:"missing,omitempty"` // these directories don't exist
 	Covers  []dircopy.Cover `json:"covers,omitempty"`  // one for each stamp; a node of 0.5.0 sends none
 	Refusal string          `json:"refusal,omitempty"`
+
+	NumericIDs bool `json:"numeric_ids,omitempty"` // the holder decides, because a standby may lack the app's unit
 }
 
 // coversOf returns the covers of the chosen directories.

@@ -6,6 +6,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/manager/internal/systemd"
 )
 
@@ -36,3 +37,7 @@ func StartTime(context.Context, string) (time.Duration, bool) { return 0, false 
 func MayRun(string) bool { return false }
 
 func Program(string) string { return "" }
+
+func Launch(context.Context, string) (appdata.Launch, error) {
+	return appdata.Launch{}, systemd.CheckMachine()
+}

@@ -44,6 +44,6 @@ func (w Workload) Copied() storage.Data {
 	return storage.Data{
 		Dirs: w.VisibleData(), Every: d.CopyEvery, Bandwidth: int64(d.CopyBandwidth), Databases: d.DatabaseCopies,
 		NumericIDs: d.Compose != "", // the users of a container are not those of its machine
-		MakeVolume: w.MakeVolume, Check: d.checkCopied,
+		MakeVolume: w.MakeVolume, Check: d.checkCopied, KeepsNumbers: (&ownerRule{def: d}).keepsNumbers,
 	}
 }

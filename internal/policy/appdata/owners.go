@@ -1,0 +1,107 @@
+package appdata
+
+// This file says whether the owners of an app's files keep their names or their numbers in a copy.
+//
+// A service looks its user up by name, and that user may have another number on each machine. A container brings its own
+// users, whose numbers may belong to unrelated users of the machine.
+
+import (
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// Launch is how a command or a unit starts an app.
+type Launch struct {
+	User     string     // a name or a number; empty for root
+	Commands [][]string // the words of each command
+	Scripts  []string   // the text of the shell scripts that the commands name
+}
+
+var (
+	userNumber = regexp.MustCompile(`^[1-9]\d*$`)
+	comment    = regexp.MustCompile(`(?m)(^|[ \t])#.*`)
+	separator  = regexp.MustCompile("[;&|()`\n]")
+	inShell    = regexp.MustCompile(`^\S*sh -[a-z]*c `)
+	unquote    = strings.NewReplacer("\\\n", " ", `"`, "", `'`, "")
+
+	// These run a program that is among their later words.
+	wrapper = regexp.MustCompile(`^((a|ba|da|k|z)?sh|env|exec|nohup|(io)?nice|chrt|taskset|timeout|setsid|stdbuf|flock|prlimit|tini|dumb-init|` +
+		`sudo|su|runuser|setpriv|gosu|su-exec|chroot|if|then|elif|else|while|until|do|!|\{)$`)
+
+	// The group is the user to whom a wrapper changes.
+	changesUser = regexp.MustCompile(`(?:^|[ /])(?:setpriv .*?--reuid[= ]|chroot .*?--userspec[= ]|(?:gosu|su-exec) |` +
+		`(?:sudo|runuser) (?:-\S+ )*?(?:-u ?|--user[= ])#?|(?:su|runuser) (?:-s \S+ |-\S* )*)([^\s:-][^\s:]*)`)
+
+	startsContainer = regexp.MustCompile(`^((podman|docker|nerdctl|runc|crun)(-compose)?( \S+)* (run|start|up|play)|systemd-nspawn)( |$)`)
+)
+
+// IsRoot reports whether the commands start as root.
+func (l Launch) IsRoot() bool { return isRoot(l.User) }
+
+func isRoot(user string) bool { return user == "" || user == "root" || user == "0" }
+
+// KeepsNumbers reports whether the app knows its users by number: it runs in a container, or its user is given as a number.
+// Rootless podman does not count. Its files belong to the user who runs it, and to numbers that have no names.
+func (l Launch) KeepsNumbers() bool {
+	if userNumber.MatchString(l.User) {
+		return true
+	}
+	texts := slices.Clone(l.Scripts)
+	for _, command := range l.Commands {
+		texts = append(texts, inShell.ReplaceAllString(strings.Join(command, " "), ""))
+	}
+	for _, text := range texts {
+		text = unquote.Replace(comment.ReplaceAllString(text, ""))
+		if slices.ContainsFunc(separator.Split(text, -1), l.usesNumbers) {
+			return true
+		}
+	}
+	return false
+}
+
+// usesNumbers judges one simple command of a shell.
+func (l Launch) usesNumbers(command string) bool {
+	words := strings.Fields(command)
+	for len(words) > 0 && strings.Contains(words[0], "=") { // a variable
+		words = words[1:]
+	}
+	if len(words) == 0 {
+		return false
+	}
+	user := l.User
+	programs := words[:1]
+	if wrapper.MatchString(path.Base(words[0])) {
+		programs = words
+		if change := changesUser.FindStringSubmatch(strings.Join(words, " ")); change != nil {
+			user = change[1]
+		}
+	}
+	for i, program := range programs {
+		call := path.Base(program) + " " + strings.Join(words[i+1:], " ")
+		if startsContainer.MatchString(call) && (isRoot(user) || strings.HasPrefix(call, "docker")) { // Docker's daemon is root
+			return true
+		}
+	}
+	return userNumber.MatchString(user)
+}
+
+// Files returns the words of the commands that may name a script.
+func (l Launch) Files() (files []string) {
+	for _, command := range l.Commands {
+		for word := range strings.FieldsSeq(separator.ReplaceAllString(unquote.Replace(strings.Join(command, " ")), " ")) {
+			if strings.Contains(word, "/") || strings.HasSuffix(word, ".sh") {
+				files = append(files, word)
+			}
+		}
+	}
+	return files
+}
+
+var shebang = regexp.MustCompile(`^#!.*\b(a|ba|da|k|z)?sh\b`)
+
+// IsShellScript reports whether a file with this name and text is one.
+func IsShellScript(name, text string) bool {
+	return strings.HasSuffix(name, ".sh") || shebang.MatchString(text)
+}

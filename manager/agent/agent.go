@@ -79,6 +79,8 @@ type Dependencies struct {
 	// StartJob and SteerJob are needed only for apps with a schedule. They must not block.
 	StartJob func(_ machine.StartApp, body run.Runner, _ run.Start, hasLease func() bool) *run.Instance
 	SteerJob func(machine.SteerJob)
+	// SteerData is needed only for apps with data. It must not block.
+	SteerData func(machine.SteerData)
 }
 
 // Store has the cluster's records. Package kv explains the methods.

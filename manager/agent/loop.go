@@ -187,7 +187,7 @@ func (l *loop) step(ctx context.Context) {
 // urgencyOf returns async.Rush or async.Alert, or nil for what a node does on a quiet day.
 func urgencyOf(a machine.Action) chan<- struct{} {
 	switch a := a.(type) {
-	case machine.SendHeartbeat, machine.SendPulse:
+	case machine.SendHeartbeat, machine.SendPulse, machine.SteerData:
 		return nil
 	case machine.StopApp, machine.KillApp, machine.FreezeApp:
 		return async.Rush
@@ -239,6 +239,10 @@ func (l *loop) perform(ctx context.Context, a machine.Action) {
 		l.startApp(a)
 	case machine.SteerJob:
 		l.SteerJob(a)
+	case machine.SteerData:
+		if l.SteerData != nil {
+			l.SteerData(a)
+		}
 	case machine.RetryCleanup:
 		cleanup := l.Cleanups[a.App]
 		l.workers.Go(func() {

@@ -83,6 +83,7 @@ func (m *Machine) touchNode(mb *member) {
 	m.markDirty()
 	mb.changed, m.agenda.nodes = true, true
 	m.shown.nodesChanged = true
+	m.steerer.stale = true
 }
 
 // decideAgenda adds the apps that depend on a change of this node or of another one.
@@ -142,6 +143,7 @@ func (m *Machine) hasChanged(s policy.Slot) bool { return !s.Empty() && m.member
 
 // closeAgenda takes the apps at rest off the agenda. It runs after the last round of a step.
 func (m *Machine) closeAgenda() {
+	m.steerer.steer(m)
 	m.agenda.decided = append(m.agenda.decided, m.agenda.apps...)
 	busy := func(a *app) bool { return a.waits || !m.isSettled(a, false) }
 	notHeld := func(a *app) bool { return busy(a) && !m.isHeld(a) }
@@ -213,13 +215,16 @@ func (m *Machine) runsOnFirstChoice(a *app) bool {
 }
 
 // CheckRest decides again about each app that a round would skip. It returns an error if that changes anything, or if
-// the heartbeats or the status have missed a change. It is slow.
+// the heartbeats, the data or the status have missed a change. It is slow.
 func (m *Machine) CheckRest() error {
 	if m.dirty || m.phase == PhaseLeft {
 		return nil
 	}
 	defer func(at, due Instant) { m.wakeAt, m.agenda.due = at, due }(m.wakeAt, m.agenda.due)
 	for _, a := range m.apps {
+		if now := m.steerer.steeringOf(m, a); !reflect.DeepEqual(now, a.steering) {
+			return fmt.Errorf("%w: the data of %s has missed a change: %s", ErrInvariant, a.App, difference(a.steering, now))
+		}
 		if a.onAgenda && !m.staysQueued(a) {
 			continue
 		}

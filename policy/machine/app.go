@@ -39,13 +39,14 @@ type app struct {
 	crashes      crashes.State
 	attempt      attempt
 	fitness      fitness.State
-	data         appdata.Report // see DataChecked
-	holderData   appdata.Report // the last report of another node that had the data; it outlasts that node
-	sawCopy      bool           // some report has depended on a holder; without one, anyHolder need not search them
-	releasedAt   policy.Time    // when this node learned that the app is free; 0: another node has it
-	givenUp      node.Name      // see noteGivenUp
-	move         appdata.Move   // only in the head of a group
-	about        About          // without What
+	data         appdata.Report   // see DataChecked
+	holderData   appdata.Report   // the last report of another node that had the data; it outlasts that node
+	sawCopy      bool             // some report has depended on a holder; without one, anyHolder need not search them
+	releasedAt   policy.Time      // when this node learned that the app is free; 0: another node has it
+	givenUp      node.Name        // see noteGivenUp
+	move         appdata.Move     // only in the head of a group
+	steering     appdata.Steering // as last sent
+	about        About            // without What
 	local
 
 	silence    silence // how long the owner has been silent

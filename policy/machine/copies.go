@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -13,7 +14,7 @@ import (
 
 // How does an app move if regent keeps its copies? While the holder owns the app, a standby whose copies work counts as able,
 // although its copy is incomplete. So drains, takeovers and failbacks begin as for any app. The owner then delays its stop and
-// its release for the rounds of a appdata.Move. After the release only holder.go counts, so a failed copy leaves the app with its data.
+// its release for the rounds of an appdata.Move. After the release only holder.go counts, so a failed copy leaves the app with its data.
 
 // keeping is a group with its jobs, seen from this node.
 type keeping struct {
@@ -100,6 +101,14 @@ func (k keeping) roundOf(n node.Name) appdata.Round {
 		return k.head.move.Round()
 	}
 	return k.m.reportOf(k.head, n).Round
+}
+
+// roundFor returns the round that a standby of the member must do.
+func (k keeping) roundFor(b *app) appdata.Round {
+	if k.head.rec == nil {
+		return appdata.Round{}
+	}
+	return cmp.Or(k.roundOf(k.head.rec.Owner.Node), k.roundOf(b.data.Holder))
 }
 
 // decide begins, continues or ends the move.

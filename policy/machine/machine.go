@@ -141,6 +141,7 @@ type Machine struct {
 	heartbeat heartbeats
 	agenda    agenda
 	shown     shown
+	steerer   dataSteerer
 
 	firstListed []node.Name // see findFirstListed
 	wardenFails bool        // only for display

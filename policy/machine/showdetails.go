@@ -271,7 +271,6 @@ func withCopiesOf(member *status.App, all []status.Candidate) []status.Candidate
 func (m *Machine) addData(a *app, s *status.App) {
 	for i := range s.Candidates {
 		c := &s.Candidates[i]
-		s.LastStamped = max(s.LastStamped, m.dataOn(a, c.Node).Start)
 		if lag, known := m.lagOn(a, c.Node); known && c.Node != s.Node {
 			c.LagMS = new(lag.Milliseconds())
 		}
@@ -280,11 +279,9 @@ func (m *Machine) addData(a *app, s *status.App) {
 		}
 		c.Copy = m.dataOn(a, c.Node).Copy
 	}
-	if k := m.keepingOf(a); k.head.rec != nil {
-		s.CopyRound = cmp.Or(k.roundOf(k.head.rec.Owner.Node), k.roundOf(a.data.Holder))
-	}
-	head := m.head(a)
-	s.FailedHere = a.HasData && head.fitness.Failed() && head.claim == nil
+	s.CopyRound = m.keepingOf(a).roundFor(a)
+	s.LastStamped = a.steering.Highest
+	s.FailedHere = len(a.steering.Failed) > 0
 	if slices.Contains([]status.Cause{status.CauseNobody, status.CauseTimeout, status.CauseInfinite}, s.Cause) && m.onlyCopiesCouldRun(a) {
 		m.showAwaitedHolder(a, s)
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"strings"
 	"time"
-	"unicode"
 
 	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/internal/policy/fault"
@@ -522,10 +521,7 @@ func (c Candidate) words() string {
 }
 
 // OneLine removes line breaks and control characters: the text may come from any program.
-func OneLine(s string) string {
-	s = strings.ReplaceAll(strings.TrimSpace(s), "\n", "; ")
-	return strings.Join(strings.FieldsFunc(s, func(r rune) bool { return unicode.In(r, unicode.Cc, unicode.Bidi_Control) }), " ")
-}
+func OneLine(s string) string { return trouble.OneLine(s) }
 
 // Join is strings.Join for lists of names.
 func Join[T ~string](names []T, separator string) string {

@@ -10,6 +10,53 @@ import (
 	"testing"
 )
 
+// TestTheStatusSteersNoData checks that the code that copies or stamps learns of the cluster only through machine.SteerData.
+func TestTheStatusSteersNoData(t *testing.T) {
+	const storage, filler = "manager/internal/storage/", "policy/machine/showdetails.go"
+	handlers := []string{
+		storage, "internal/policy/appdata/", "manager/data.go", "manager/internal/apps/data.go",
+		"manager/internal/workload/data.go", "manager/internal/workload/copies.go",
+		"tests/sim/copier.go", "tests/sim/copies.go", "tests/machinetest/copier_test.go",
+	}
+	waysToTheStatus := []string{"Status", "Statuses", "StatusFunc", "AwaitStatus", "View", "reporter"}
+	// These released fields repeat the action. Besides the views, only commands may wait for a round.
+	users := map[string][]string{
+		"FailedHere":  {filler},
+		"LastStamped": {filler},
+		"CopyRound":   {filler, "policy/status/", "cmd/regent/", "manager/remote/", "manager/internal/standbys/rehearse.go"},
+	}
+	r := loaded(t)
+	for _, place := range handlers {
+		if !slices.ContainsFunc(r.files, func(f file) bool { return f.isIn(place) }) {
+			t.Errorf("%s does not exist. Correct the list", place)
+		}
+	}
+	for _, f := range r.files {
+		for _, imported := range f.imports() {
+			if f.isIn(storage) && (imported == module+"/policy/status" || imported == module+"/policy/machine") {
+				t.Errorf("%s imports %s. Add the fact to appdata.Steering", f.path, imported)
+			}
+		}
+		for n := range ast.Preorder(f.ast) {
+			selector, ok := n.(*ast.SelectorExpr)
+			if !ok {
+				continue
+			}
+			name := selector.Sel.Name
+			isStatus := f.isIn(handlers...) && slices.Contains(waysToTheStatus, name)
+			isField := users[name] != nil && !f.isIn(users[name]...) && !f.test
+			if isStatus || isField {
+				t.Errorf("%v: %s only shows. Use appdata.Steering", r.fset.Position(n.Pos()), name)
+			}
+		}
+	}
+}
+
+// isIn takes the paths of files, and those of directories with a slash at the end.
+func (f *file) isIn(places ...string) bool {
+	return slices.ContainsFunc(places, func(place string) bool { return strings.HasPrefix(f.path, place) })
+}
+
 // TestNoDecisionReadsTheDisplay checks that a change in policy/machine/show*.go can't change what a node does. Other
 // files may call a function there only if nothing comes back: it has no parameters and no results. CheckRest, which
 // the simulation uses to compare two ways to the status, is no decision.

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/machine"
@@ -98,6 +99,8 @@ type testNode struct {
 	unanswered     bool // all its writes are applied, but not answered in time
 
 	slowStarts, slowStops map[policy.App]time.Duration // per-app delays, added to slowStart and slowStop
+
+	steering map[policy.App]appdata.Steering // the last one of this boot
 }
 
 type testRun struct {
@@ -158,6 +161,7 @@ func (n *testNode) boot() {
 	c := n.c
 	n.process = policy.Nonce("agent-" + c.newID())
 	n.runs = map[machine.InstanceID]*testRun{}
+	n.steering = map[policy.App]appdata.Steering{}
 	n.exit, n.cut, n.up, n.frozen = nil, false, false, false
 	cfg := machine.Config{
 		Self: n.name, Process: n.process, Host: n.host, PID: 1, Lease: c.lease, Sync: c.sync, Cluster: "c", Specification: n.specification(),
@@ -310,6 +314,8 @@ func (n *testNode) perform(a machine.Action) {
 		n.stopRun(a.Run, n.slowStop+n.slowStops[n.runs[a.Run].start.App], true)
 	case machine.SteerJob:
 		n.runs[a.Run].steered = a
+	case machine.SteerData:
+		n.steering[a.App] = a.Steering
 	case machine.KillApp:
 		c.tell("%s kill %s: %s", n.name.Base(), "run", a.Cause)
 		n.stopRun(a.Run, 0, false)

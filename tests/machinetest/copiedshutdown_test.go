@@ -20,10 +20,10 @@ func TestAShutdownWaitsOnlyForTheDataThatItsNodeHolds(t *testing.T) {
 	}
 	holders := map[policy.App]node.Name{"db": "n1@h", "myapp": "n3@h"}
 	doRounds := func(n *testNode) {
-		for _, a := range n.m.Status().Apps {
-			r := appdata.Report{State: appdata.Fit, IsCopy: true, Since: 1, Start: 1, Holder: holders[a.Name], Holds: holders[a.Name] == n.name}
-			r.Copy = appdata.CopyReport{Every: policy.Duration(time.Minute), Round: a.CopyRound.ID}
-			n.step(machine.DataChecked{App: a.Name, Report: r})
+		for _, a := range c.apps {
+			r := appdata.Report{State: appdata.Fit, IsCopy: true, Since: 1, Start: 1, Holder: holders[a.App], Holds: holders[a.App] == n.name}
+			r.Copy = appdata.CopyReport{Every: policy.Duration(time.Minute), Round: n.steering[a.App].Round.ID}
+			n.step(machine.DataChecked{App: a.App, Report: r})
 		}
 	}
 	for _, n := range c.nodes {
@@ -50,10 +50,10 @@ func TestAShutdownAsksForNoCopyOfAnAppThatHasMoved(t *testing.T) {
 		c.apps[i].HasData, c.apps[i].Spec.Timeout = true, 0
 	}
 	finds := func(n *testNode, app int, holder node.Name) {
-		a := n.m.Status().Apps[app]
+		a := c.apps[app]
 		r := appdata.Report{State: appdata.Fit, IsCopy: true, Since: 1, Start: 1, Holder: holder, Holds: holder == n.name}
-		r.Copy = appdata.CopyReport{Every: policy.Duration(time.Minute), Round: a.CopyRound.ID}
-		n.step(machine.DataChecked{App: a.Name, Report: r})
+		r.Copy = appdata.CopyReport{Every: policy.Duration(time.Minute), Round: n.steering[a.App].Round.ID}
+		n.step(machine.DataChecked{App: a.App, Report: r})
 	}
 	for _, n := range c.nodes {
 		n.boot()

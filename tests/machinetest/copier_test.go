@@ -2,7 +2,6 @@ package machinetest
 
 import (
 	"errors"
-	"slices"
 	"testing"
 	"time"
 
@@ -10,7 +9,6 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
-	"github.com/regent/regent/policy/status"
 )
 
 // keptCluster gives myapp the key "copy_every". It stamps and copies with the real rules.
@@ -44,6 +42,7 @@ type transfer struct {
 
 type attempt struct {
 	transfer
+	source  appdata.Source
 	from    *copier
 	began   machine.Instant
 	offered []appdata.Entry
@@ -88,8 +87,7 @@ func (k *keptCluster) stampAt(s Seen) {
 	case s.What == SeenStart:
 		c.stampStart()
 	case s.What == SeenGone, s.What == SeenFailed:
-		c.stamp = c.stamp.Later(k.date())
-		c.stamp.Final = c.stamp.Start
+		c.stamp = appdata.AtEnd(c.stamp.Later(k.date()))
 	default:
 		return
 	}
@@ -99,6 +97,7 @@ func (k *keptCluster) stampAt(s Seen) {
 func (c *copier) stampStart() {
 	k, order := c.kept, c.runs[c.runOf("myapp")].start
 	start := appdata.Start{Node: c.name, Epoch: order.Epoch, Now: k.date(), NewID: k.newID, GivenUp: order.GivenUp}
+	start.Above = c.steering["myapp"].Highest
 	entries, err := appdata.Begin(k.record, start, c.found())
 	if err != nil {
 		k.t.Fatalf("%s: %v\n%s", c.name, err, &k.trace)
@@ -121,21 +120,22 @@ func (c *copier) bootAndLook() {
 
 func (c *copier) look() {
 	k, now := c.kept, time.Duration(c.kept.now)
-	source := c.source()
+	source := c.standby().Source()
 	if c.attempt != nil && c.schedule.IsOutdated(source) {
 		c.attempt = nil
 	}
 	if c.attempt == nil && now >= c.schedule.DueAt(source) {
 		c.begin(source)
 	} else if a := c.attempt; a != nil && k.now.Sub(a.began) >= a.takes {
-		c.end(c.commit(a))
+		failure := c.commit(a)
+		c.end(c.standby().Outcome(a.source, failure))
 	}
-	r := appdata.Judge(k.record, c.name, c.found())
-	r.Copy = c.schedule.Fill(now, appdata.CopyReport{Every: policy.Duration(source.Every), Waits: k.database})
+	copied := c.schedule.Fill(now, appdata.CopyReport{Every: policy.Duration(source.Every), Waits: k.database})
 	if a := c.attempt; a != nil && !a.hangs {
-		r.Copy.Bytes = int64(k.now.Sub(a.began) / (2 * time.Second))
-		r.Copy.Running = r.Copy.Bytes > 0
+		copied.Bytes = int64(k.now.Sub(a.began) / (2 * time.Second))
+		copied.Running = copied.Bytes > 0
 	}
+	r := appdata.WithCopy(c.standby().Own, copied)
 	c.after(lookEvery, c.look)
 	if r != c.told {
 		c.told = r
@@ -143,15 +143,9 @@ func (c *copier) look() {
 	}
 }
 
-func (c *copier) source() appdata.Source {
-	last, st := c.kept.record.Dirs["/data"], c.m.StatusFunc()()
-	app := st.Apps[slices.IndexFunc(st.Apps, func(a status.App) bool { return a.Name == "myapp" })]
-	source := appdata.Source{Since: last.Since, Final: last.Final, Every: time.Minute, Round: app.CopyRound}
-	isHolder := func(n status.Node) bool { return n.Name == last.Node && n.State == status.NodeUp }
-	if last.Node != c.name && slices.ContainsFunc(st.Nodes, isHolder) {
-		source.Holder = last.Node
-	}
-	return source
+func (c *copier) standby() appdata.Standby {
+	own := appdata.Judge(c.kept.record, c.name, c.found())
+	return appdata.Standby{Steering: c.steering["myapp"], Record: c.kept.record, Own: own, Every: time.Minute, InUse: len(c.runIDs()) > 0}
 }
 
 func (c *copier) offer() ([]appdata.Entry, error) {
@@ -171,10 +165,10 @@ func (c *copier) begin(source appdata.Source) {
 	}
 	offered, err := from.offer()
 	if err != nil {
-		c.end(err)
+		c.end(c.standby().Outcome(source, err))
 		return
 	}
-	c.attempt = &attempt{c.early, from, c.kept.now, offered}
+	c.attempt = &attempt{c.early, source, from, c.kept.now, offered}
 	if source.Round.Last || offered[0].Final != 0 {
 		c.attempt.transfer = c.last
 	}
@@ -197,9 +191,5 @@ func (c *copier) commit(a *attempt) error {
 
 func (c *copier) end(err error) {
 	c.attempt = nil
-	if err == nil {
-		c.schedule.Succeeded(time.Duration(c.kept.now))
-	} else {
-		c.schedule.Failed(time.Duration(c.kept.now), appdata.Failed, err.Error())
-	}
+	c.schedule.End(time.Duration(c.kept.now), err, appdata.FailureOf(err))
 }

@@ -7,8 +7,6 @@ import (
 
 	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/policy/machine"
-	"github.com/regent/regent/policy/status"
 )
 
 // With Knobs.Kept, most apps have the key "copy_every". This file does the work of manager/internal/storage, with the real rules.
@@ -30,7 +28,7 @@ type copier struct {
 type transfer struct {
 	from    *simNode
 	stamper *stamper // of that process
-	last    bool
+	source  appdata.Source
 	offered []appdata.Entry
 	content content // at the begin
 	torn    bool
@@ -45,10 +43,7 @@ const (
 	lastCopiesFail
 )
 
-var (
-	errBroken     = errors.New("the stream has broken")
-	errIncomplete = errors.New("the last copy is incomplete")
-)
+var errBroken = errors.New("the stream has broken")
 
 func (d *dataset) isKept() bool { return d.every > 0 }
 
@@ -60,54 +55,31 @@ func (w *World) isInUse(a *simNode, d *dataset) bool {
 
 // withCopier completes a report of appdata.Judge.
 func (w *World) withCopier(a *simNode, d *dataset, r appdata.Report) appdata.Report {
+	var copied appdata.CopyReport
 	if d.isKept() {
-		r.Copy.Every, r.Copy.Waits = policy.Duration(d.every), d.database
-		r.Copy = a.stampers[d.app].schedule.Fill(w.clockOf(a), r.Copy)
+		copied = appdata.CopyReport{Every: policy.Duration(d.every), Waits: d.database}
+		copied = a.stampers[d.app].schedule.Fill(w.clockOf(a), copied)
 	}
-	if r.Holds {
-		r.Copy = appdata.CopyReport{Every: r.Copy.Every, Round: r.Copy.Round}
-	}
-	return r
+	return appdata.WithCopy(r, copied)
 }
 
-func hasRound(b machine.AppHeartbeat) bool { return b.Round.ID != 0 }
-
-func (w *World) sourceOf(a *simNode, d *dataset) appdata.Source {
+func (w *World) standby(a *simNode, d *dataset, own appdata.Report) appdata.Standby {
 	st := a.stampers[d.app]
-	last := st.watched.Dirs[dirName]
-	source := appdata.Source{Since: last.Since, Final: last.Final, Every: d.every}
-	holder := w.nodeOf(st.told.Holder)
-	mayAnswer := holder != nil && holder != a && w.now-a.news[holder.index].heardAt < a.lease.TTL
-	if mayAnswer && st.watched.Accepted == "" && !w.isInUse(a, d) {
-		source.Holder = holder.name
-	}
-	head := w.groupOf(d.app)[0].app
-	asks := func(n *simNode) bool { return n.pid != 0 && hasRound(appHeartbeat(&n.heartbeat, head)) }
-	if slices.ContainsFunc(w.nodes, asks) { // a status takes long
-		apps := a.m.StatusFunc()().Apps
-		source.Round = apps[slices.IndexFunc(apps, func(s status.App) bool { return s.Name == d.app })].CopyRound
-	}
-	return source
+	return appdata.Standby{Steering: st.steering, Record: st.watched, Own: own, Every: d.every, InUse: w.isInUse(a, d)}
 }
 
-// noticeRounds wakes the copiers when the node has handled a heartbeat.
-func (w *World) noticeRounds(a *simNode, b machine.Heartbeat) {
-	for _, said := range b.Apps {
-		if !hasRound(said) {
-			continue
-		}
-		for _, d := range w.groupOf(said.App) {
-			w.onNode(a, w.Knobs.Turn+time.Millisecond, func() { w.keepCopying(a, d) })
-		}
-	}
+// standbyNow has a new look at the directory.
+func (w *World) standbyNow(a *simNode, d *dataset) appdata.Standby {
+	return w.standby(a, d, appdata.Judge(a.stampers[d.app].watched, a.name, d.found(a)))
 }
 
 func (w *World) keepCopying(a *simNode, d *dataset) {
-	if !d.isKept() || a.stampers[d.app].told.State == "" {
+	st := a.stampers[d.app]
+	if !d.isKept() || !st.steering.Looks || st.told.State == "" {
 		return
 	}
-	st, source := a.stampers[d.app], w.sourceOf(a, d)
-	if st.transfer != nil && st.transfer.from.name == source.Holder && !st.schedule.IsOutdated(source) {
+	source := w.standby(a, d, st.told).Source()
+	if st.transfer != nil && !st.schedule.IsOutdated(source) {
 		return
 	}
 	st.transfer = nil
@@ -133,21 +105,21 @@ func (w *World) beginCopy(a *simNode, d *dataset, source appdata.Source) {
 	if source.Round.ID != 0 && w.reachesStore(a) {
 		st.watched = d.record
 	}
-	if appdata.Judge(st.watched, a.name, d.found(a)).Holder != st.told.Holder {
-		w.lookAtData(a, d)
+	if w.standbyNow(a, d).Source().Holder != source.Holder {
+		w.endCopy(a, d, appdata.ErrOvertaken)
 		return
 	}
 	if from == nil {
 		w.endCopy(a, d, nil)
 		return
 	}
-	t := &transfer{from: from, stamper: from.stampers[d.app], last: source.Round.Last, content: d.dirs[from.index].content, torn: d.isWritten()}
+	t := &transfer{from: from, stamper: from.stampers[d.app], source: source, content: d.dirs[from.index].content, torn: d.isWritten()}
 	var err error
 	if t.offered, err = w.offer(a, d, t); err == nil {
 		_, err = appdata.Replace(st.watched, a.name, d.found(a), t.offered)
 	}
 	if err != nil {
-		w.endCopy(a, d, err)
+		w.endCopy(a, d, w.standbyNow(a, d).Outcome(source, err))
 		return
 	}
 	st.transfer = t
@@ -157,7 +129,8 @@ func (w *World) beginCopy(a *simNode, d *dataset, source appdata.Source) {
 	}
 	w.onNode(a, takes, func() {
 		if st.transfer == t {
-			w.endCopy(a, d, w.commitCopy(a, d, t))
+			failure := w.commitCopy(a, d, t)
+			w.endCopy(a, d, w.standbyNow(a, d).Outcome(source, failure))
 		}
 	})
 }
@@ -187,7 +160,7 @@ func (w *World) offer(to *simNode, d *dataset, t *transfer) ([]appdata.Entry, er
 }
 
 func (w *World) commitCopy(a *simNode, d *dataset, t *transfer) error {
-	if a.copyFault == allCopiesFail || a.copyFault == lastCopiesFail && t.last {
+	if a.copyFault == allCopiesFail || a.copyFault == lastCopiesFail && t.source.Round.Last {
 		return errBroken
 	}
 	end, err := w.offer(a, d, t)
@@ -198,8 +171,7 @@ func (w *World) commitCopy(a *simNode, d *dataset, t *transfer) error {
 	if err != nil {
 		return err
 	}
-	record := a.stampers[d.app].watched
-	replaced, err := appdata.Replace(record, a.name, d.found(a), confirmed)
+	replaced, err := appdata.Replace(a.stampers[d.app].watched, a.name, d.found(a), confirmed)
 	if err != nil {
 		return err
 	}
@@ -207,24 +179,16 @@ func (w *World) commitCopy(a *simNode, d *dataset, t *transfer) error {
 	fetched := directory{content: pick(w.data, t.content, theirs.content), stamp: confirmed[0].Stamp, owners: theirs.owners}
 	fetched.torn = t.torn || theirs.content != t.content
 	w.replace(a, d, fetched, replaced[0].Unique)
-	if t.last && appdata.Judge(record, a.name, d.found(a)).Incomplete {
-		return errIncomplete
-	}
 	return nil
 }
 
 func (w *World) endCopy(a *simNode, d *dataset, err error) {
 	st := a.stampers[d.app]
 	st.transfer = nil
-	switch {
-	case err == nil:
-		st.schedule.Succeeded(w.clockOf(a))
-	case errors.Is(err, appdata.ErrShared):
-		st.schedule.Failed(w.clockOf(a), appdata.Shared, err.Error())
-	default:
+	if err != nil {
 		w.traceData(a, d, err.Error())
-		st.schedule.Failed(w.clockOf(a), appdata.Failed, err.Error())
 	}
+	st.schedule.End(w.clockOf(a), err, appdata.FailureOf(err))
 	w.lookAtData(a, d)
 }
 

@@ -8,7 +8,6 @@ import (
 	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
-	"github.com/regent/regent/policy/status"
 )
 
 // With Knobs.Copies, each app writes to a directory, and the standbys copy it now and then. This file does the work of
@@ -77,6 +76,7 @@ type knowledge struct {
 
 // stamper is what one node process knows about one dataset.
 type stamper struct {
+	steering appdata.Steering
 	watched  appdata.Record
 	told     appdata.Report
 	epoch    policy.Epoch // of the last start
@@ -153,13 +153,20 @@ func (w *World) watchData(a *simNode) {
 		hasRead = hasRead || a.heartbeat.Session != "" && w.reachesStore(a)
 		for _, s := range w.Knobs.Specs {
 			w.keepStamping(a, w.datasets[s.App])
-			if hasRead && slices.Contains(w.specOf(s).Nodes(), a.name) {
+			if hasRead && a.stampers[s.App].steering.Looks {
 				w.lookAtData(a, w.datasets[s.App])
 			}
 		}
 		w.onNode(a, w.data.upTo(lookMax), look)
 	}
 	look()
+}
+
+func (w *World) steerData(a *simNode, act machine.SteerData) {
+	if d := w.datasets[act.App]; d != nil {
+		a.stampers[d.app].steering = act.Steering
+		w.onNode(a, time.Millisecond, func() { w.keepCopying(a, d) })
+	}
 }
 
 func (w *World) lookAtData(a *simNode, d *dataset) {
@@ -189,6 +196,7 @@ func (w *World) takeData(r *run) bool {
 		return false
 	}
 	start := appdata.Start{Node: a.name, Epoch: r.epoch, Now: w.date(), NewID: w.id, Unstamped: stampEvery, GivenUp: r.givenUp}
+	start.Above = st.steering.Highest
 	entries, err := appdata.Begin(d.record, start, d.found(a))
 	if err != nil {
 		w.traceData(a, d, err.Error())
@@ -262,9 +270,7 @@ func (w *World) releaseData(r *run) {
 		return
 	}
 	w.writeData(r)
-	final := a.stampers[r.app].written.Later(w.date())
-	final.Final = final.Start
-	w.stamp(a, d, final)
+	w.stamp(a, d, appdata.AtEnd(a.stampers[r.app].written.Later(w.date())))
 	if w.round.faults && w.data.happens(0.2) {
 		w.copyData(d, pick(w.data, w.nodes...))
 	}
@@ -272,10 +278,10 @@ func (w *World) releaseData(r *run) {
 
 func (w *World) undoFailedStart(a *simNode, d *dataset) {
 	st := a.stampers[d.app]
-	if st.before == nil || !d.writer.gone || d.record.Accepted != "" || d.record.Dirs[dirName] != st.written {
+	if st.before == nil || !d.writer.gone || !slices.Contains(st.steering.Failed, d.app) {
 		return
 	}
-	if !slices.ContainsFunc(a.m.Status().Apps, func(s status.App) bool { return s.Name == d.app && s.FailedHere }) {
+	if !appdata.EndsWith(d.record, map[string]appdata.Entry{dirName: st.written}) {
 		return
 	}
 	d.record = appdata.Undo(d.record, map[string]appdata.Before{dirName: st.before.Before})

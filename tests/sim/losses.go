@@ -49,7 +49,6 @@ func (w *World) noteNews(a *simNode, in machine.Input) {
 	switch in := in.(type) {
 	case machine.Heard:
 		b := in.Heartbeat
-		w.noticeRounds(a, b)
 		n := &a.news[w.nodeOf(b.Node).index]
 		if w.pidOf[b.Process] > w.pidOf[n.heartbeat.Process] || b.Process == n.heartbeat.Process && b.N > n.heartbeat.N {
 			n.heartbeat, n.heardAt, n.hungUp = b, w.now, false

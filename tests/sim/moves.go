@@ -6,6 +6,7 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/node"
 )
 
 // The checks for copies that regent keeps. Those of losses.go hold too, so no planned move loses a write.
@@ -16,6 +17,7 @@ import (
 //	C4  at rest, a drain, a takeover and a shutdown move the app with one start
 //	C5  at rest, a failed copy leaves the app where it is: without a restart, or with few if only the last copy fails
 //	C6  at rest, the newest copy replaces a lost holder
+//	C7  at rest, the best standby soon has a copy that is as new as any other, so no failback follows a loss
 
 // ownersKnown is how many moves a copy may miss before it counts as unique.
 const ownersKnown = 7
@@ -116,12 +118,28 @@ func (w *World) moveAtRest(how rest) {
 	if len(m.standbys) == 0 || !slices.Contains(w.specOf(k.Specs[i]).Nodes(), m.from.name) {
 		return
 	}
+	w.checkBestStandby(m, w.specOf(k.Specs[i]).Nodes())
 	w.noteMove(d.app)
 	w.traceData(m.from, d, "MOVE")
 	if w.failsOver(m) {
 		pick(c, w.moveByCommand, w.moveByShutdown, w.loseHolder)(m)
 	} else {
 		w.moveByCommand(m)
+	}
+}
+
+func (w *World) checkBestStandby(m move, list []node.Name) {
+	const catchUpMax = 4 * time.Second // less than any interval
+	d := m.data
+	rank := func(a *simNode) int { return slices.Index(list, a.name) }
+	best := slices.MinFunc(m.standbys, func(a, b *simNode) int { return rank(a) - rank(b) })
+	var newest policy.Time
+	for _, a := range m.standbys {
+		newest = max(newest, d.dirs[a.index].stamp.Time)
+	}
+	w.runUntil(w.now + catchUpMax)
+	if behind := newest.Sub(d.dirs[best.index].stamp.Time); behind > 0 {
+		w.check.Fail("C7", "the copy of %s on %s stays %v behind that of a worse standby", d.app, best.name, behind)
 	}
 }
 

@@ -22,6 +22,7 @@ var keptTeeth = []tooth{
 	keptTooth("a copy gets the stamp of its end", "loss|C3", edit{"internal/policy/appdata/offer.go", "\t\t\te.Final = 0", "\t\t\te = end[i]"}),
 	keptTooth("the release waits for no copy", "C4|I5|I6", edit{inMachine + "owner.go", " || a.awaitsLastCopy()", ""}),
 	keptTooth("the stop waits for no copy", "C5", edit{fileCopies, "return k.head.move.HoldsStop() &&", "return false &&"}),
+	keptTooth("the best standby trails a worse one", "C7", edit{"internal/policy/appdata/standby.go", "source.Trails = ", "source.Trails = false && "}),
 	moveTooth("consent: a resume does not ask", "TestAResumeAsksBeforeItLosesData", edit{inMachine + "order.go", "return m.refuseResume(c)", "return nil"}),
 	moveTooth("consent: an undrain does not ask", "TestAnUndrainAsksBeforeItLosesData", edit{inMachine + "order.go", ", m.refuseUndrain(c))", ")"}),
 	moveTooth("consent: only a drain of the holder asks", "TestADrainAsksBeforeItMovesAJobToAnotherIncompleteCopy", edit{inMachine + "holder.go", "m.leavesByDrain(paused, h, n) {", "paused && m.isDrained(h.holder) {"}),

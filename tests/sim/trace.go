@@ -106,7 +106,7 @@ func (t *tracer) heartbeat(w *World, a *simNode, b machine.Heartbeat) {
 	fmt.Fprintf(&sb, "%s %s waits %q", b.Phase, b.Session, strings.Join(b.Waiting, "; "))
 	for _, ab := range b.Apps {
 		fmt.Fprintf(&sb, " %s{started=%t unable=%s running=%t epoch=%d}", ab.App, ab.Started, ab.Unable, ab.Running, ab.Epoch)
-		if hasRound(ab) {
+		if ab.Round.ID != 0 {
 			fmt.Fprintf(&sb, " round%+v", ab.Round)
 		}
 	}

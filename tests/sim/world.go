@@ -433,6 +433,8 @@ func (w *World) perform(a *simNode, act machine.Action) {
 		w.stopApp(a, act.Run)
 	case machine.SteerJob:
 		w.steerJob(a, act)
+	case machine.SteerData:
+		w.steerData(a, act)
 	case machine.KillApp:
 		w.killApp(a, act.Run)
 	case machine.FreezeApp:

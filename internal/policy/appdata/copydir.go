@@ -6,10 +6,10 @@ import (
 	"strings"
 )
 
-// This file says which directories regent refuses to copy. A copy replaces a directory on each standby,
+// Which directories does regent refuse to copy? A copy replaces a directory on each standby,
 // and shows all its files to the app's other nodes.
 //
-// All paths are absolute and clean. It follows no links.
+// All paths are absolute and clean. These rules follow no links.
 
 // Refusal says why a directory can't be copied, as a clause without its subject.
 type Refusal string

@@ -1,11 +1,12 @@
 package appdata
 
-import "github.com/regent/regent/policy"
+import (
+	"errors"
+	"strings"
 
-// The rules of the copies decide when the standbys of an app with the key "copy_every" copy its data, and how long a planned move waits for that.
-//
-// A standby follows a [Schedule], and tells the other nodes a [CopyReport]. An owner that gives the app away leads a [Move], and asks
-// for each [Round] in its heartbeats. None of them lets an app start: rule.go decides whether a copy is complete.
+	"github.com/regent/regent/internal/policy/trouble"
+	"github.com/regent/regent/policy"
+)
 
 // CopyReport is what one node says about its copy of one app. Without the key "copy_every", it has at most Aside.
 type CopyReport struct {
@@ -45,6 +46,34 @@ const (
 	Shared  Failure = "shared" // the directory is the holder's own, so there is nothing to copy
 	Failed  Failure = "failed"
 )
+
+// FailureOf names the errors of these rules.
+func FailureOf(err error) Failure {
+	if errors.Is(err, ErrShared) {
+		return Shared
+	}
+	return Failed
+}
+
+// Shorten fits a text into the heartbeats. It may quote the names of files. The cause and the way out are at its end.
+func Shorten(text string) string {
+	const head, tail, gap = 150, 247, "…"
+	text = trouble.OneLine(text)
+	if len(text) <= head+len(gap)+tail {
+		return text
+	}
+	return strings.ToValidUTF8(text[:head]+gap+text[len(text)-tail:], "")
+}
+
+// WithCopy completes a report of Judge. A holder has no copy, and tells only what the moves need.
+func WithCopy(r Report, copied CopyReport) Report {
+	copied.Made = r.Copy.Made
+	r.Copy = copied
+	if r.Holds {
+		r.Copy = CopyReport{Every: copied.Every, Round: copied.Round}
+	}
+	return r
+}
 
 // Works reports whether the node would do a round.
 func Works(r CopyReport) bool { return r.Every > 0 && r.Failure == "" }

@@ -1,6 +1,7 @@
 package appdata
 
 import (
+	"errors"
 	"time"
 
 	"github.com/regent/regent/policy"
@@ -37,8 +38,8 @@ const (
 type Schedule struct {
 	source Source // of the latest attempt
 	began  time.Duration
-	due    time.Duration
-	done   int64 // see CopyReport.Round
+	due    time.Duration // of the next attempt, if the source stays the same
+	done   int64         // see CopyReport.Round. Only an attempt that has begun for a round can do it
 
 	doubtEnds time.Duration // 0: the latest attempt has not failed
 	failure   Failure
@@ -69,7 +70,8 @@ func (s *Schedule) DueAt(next Source) time.Duration {
 
 // IsOutdated reports whether the attempt that is under way should make room for a new one.
 func (s *Schedule) IsOutdated(next Source) bool {
-	return next.Every == 0 || next.Since > s.source.Since || next.Round.Last && next.Round != s.source.Round
+	hasMoved := next.Holder != s.source.Holder || next.Since > s.source.Since
+	return next.Every == 0 || hasMoved || next.Round.Last && next.Round != s.source.Round
 }
 
 // Begin notes an attempt.
@@ -83,8 +85,16 @@ func (s *Schedule) Begin(now time.Duration, source Source) {
 	s.source, s.began, s.due = source, now, now+doubtPause // in case that the attempt is given up
 }
 
-// Succeeded ends an attempt.
-func (s *Schedule) Succeeded(now time.Duration) {
+// End notes the result of an attempt. The Failure names the error.
+func (s *Schedule) End(now time.Duration, err error, f Failure) {
+	if err == nil {
+		s.succeeded(now)
+	} else if !errors.Is(err, ErrOvertaken) {
+		s.failed(now, f, Shorten(err.Error()))
+	}
+}
+
+func (s *Schedule) succeeded(now time.Duration) {
 	s.doubtEnds, s.failure, s.cause = 0, "", ""
 	s.done, s.due = s.source.Round.ID, s.began+s.source.Every
 	switch {
@@ -96,8 +106,7 @@ func (s *Schedule) Succeeded(now time.Duration) {
 	}
 }
 
-// Failed ends an attempt.
-func (s *Schedule) Failed(now time.Duration, f Failure, cause string) {
+func (s *Schedule) failed(now time.Duration, f Failure, cause string) {
 	if s.doubtEnds == 0 {
 		s.doubtEnds = s.began + doubtFor
 	}

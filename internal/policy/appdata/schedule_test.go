@@ -28,7 +28,7 @@ func TestWhatANewSourceChanges(t *testing.T) {
 		c.change(&next)
 		s.Begin(boot, usual)
 		outdates := s.IsOutdated(next)
-		s.Succeeded(boot + time.Second)
+		s.succeeded(boot + time.Second)
 		if due := s.DueAt(next); due != c.due || outdates != c.outdates {
 			t.Errorf("%s: due at %v, outdates the attempt: %t", name, due, outdates)
 		}
@@ -42,7 +42,7 @@ func TestWhenAFailureIsReported(t *testing.T) {
 		for Works(s.Fill(now, CopyReport{Every: 1})) {
 			now = max(now, s.DueAt(usual))
 			s.Begin(now, usual)
-			s.Failed(now, failure, "no")
+			s.failed(now, failure, "no")
 		}
 		if pause := s.DueAt(usual) - now; now-boot != want || pause != 5*time.Second || s.Fill(now, CopyReport{}).Rests {
 			t.Errorf("%s: %+v after %v, then a pause of %v", failure, s.Fill(now, CopyReport{}), now-boot, pause)
@@ -56,9 +56,9 @@ func TestRestsDoubleAfterFailedLastCopies(t *testing.T) {
 	for i, minutes := range []int{1, 2, 4, 8, 16, 32, 60, 60} {
 		last.Round = Round{ID: int64(i + 1), Last: true}
 		s.Begin(now, last)
-		s.Failed(now, Full, "no")
+		s.failed(now, Full, "no")
 		s.Begin(now, usual)
-		s.Succeeded(now)
+		s.succeeded(now)
 		now += time.Duration(minutes) * time.Minute
 		if !s.Fill(now-1, CopyReport{}).Rests || s.Fill(now, CopyReport{}).Rests {
 			t.Fatalf("rest %d does not last %d minutes", i+1, minutes)
@@ -73,7 +73,7 @@ func TestARoundIsDoneOnlyByACopyThatBeganForIt(t *testing.T) {
 	for _, source := range []Source{usual, asked} {
 		s.Begin(boot, source)
 		before := s.Fill(boot, CopyReport{}).Round
-		s.Succeeded(boot)
+		s.succeeded(boot)
 		if after := s.Fill(boot, CopyReport{}).Round; before != 0 || after != source.Round.ID {
 			t.Errorf("for %+v, the round is %d and then %d", source.Round, before, after)
 		}
@@ -86,12 +86,12 @@ func TestWhatFollowsAShortFailureOfALastCopy(t *testing.T) {
 	for next, rests := range map[Source]bool{last: false, moved: false, usual: true} {
 		var s Schedule
 		s.Begin(boot, last)
-		s.Failed(boot, Failed, "no")
+		s.failed(boot, Failed, "no")
 		if s.Fill(boot, CopyReport{}).Rests {
 			t.Fatal("the standby rests while it still tries")
 		}
 		s.Begin(boot, next)
-		s.Succeeded(boot)
+		s.succeeded(boot)
 		if got := s.Fill(boot, CopyReport{}).Rests; got != rests {
 			t.Errorf("after a copy of %+v, it rests: %t", next, got)
 		}

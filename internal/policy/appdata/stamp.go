@@ -1,8 +1,16 @@
-// Package appdata decides whether the data that a node finds is that of its app.
+// Package appdata has the rules about an app's data: whose it is, when a standby copies it, and what a move waits for.
+// Package storage does the I/O. The simulations call the same rules.
 //
 // The owner of an app writes a [Stamp] into each of the app's directories, and then into the app's [Record] in the
-// store. So a directory may be ahead of the record, but the current one is never behind it. A copy of a directory
-// carries the stamp that it was made with.
+// store. So a directory may be ahead of the record, but the current one is never behind it. One copy goes this way:
+//
+//  1. Each node [Judge]s its directories, and its heartbeats carry the [Report].
+//  2. The state machine sends the [Steering]. In a planned [Move], that has a [Round].
+//  3. A [Standby] works out its [Source], and its [Schedule] says when the copy is due.
+//  4. The holder makes an [Offer] of stamps, and [Replace] says what the copy may overwrite.
+//  5. The files travel. [Confirm] gives the copy its stamp, and [Standby.Outcome] the result for the [CopyReport].
+//
+// None of these steps lets an app start. Only [Begin] does, from the stamps.
 //
 // The rules are functions. Package kv exports the record, so a release would freeze its methods and their arguments.
 package appdata
@@ -52,6 +60,12 @@ func (s Stamp) Later(now policy.Time) Stamp {
 
 // SameOwner reports whether no other node has owned the data between two stamps.
 func (s Stamp) SameOwner(o Stamp) bool { return s.ID == o.ID && s.Node == o.Node && s.Since == o.Since }
+
+// AtEnd returns the stamp as that of an app that has ended.
+func AtEnd(s Stamp) Stamp {
+	s.Final = s.Start
+	return s
+}
 
 // Record is the value of the key data.APP. The zero value knows nothing, and lets the app start on any data.
 type Record struct {

@@ -53,6 +53,12 @@ func MayUndo(r Record, s Start, f Found) bool {
 	return last.Node != s.Node || r.hasFinalStamp(f)
 }
 
+// EndsWith reports whether the record is still as the start that has written these entries has left it.
+func EndsWith(r Record, written map[string]Entry) bool {
+	sameStart := func(a, b Entry) bool { return a.SameOwner(b.Stamp) && a.Start == b.Start }
+	return r.Accepted == "" && maps.EqualFunc(r.Dirs, written, sameStart)
+}
+
 // AsSeen returns the record with the names that this node uses, and the directories without the stamps that were undone.
 func AsSeen(r Record, found []Found) (Record, []Found) {
 	r, found = Renamed(r, found), slices.Clone(found)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
@@ -80,3 +81,9 @@ func NotCompared(n node.Name) string {
 
 // ToApplyUnread is the advice for a node whose configuration is not the applied one, and whose program reads no files again.
 const ToApplyUnread = "If the node's configuration is old, restart it with the new one. If it is new, run: regent config apply FILE"
+
+// OneLine removes line breaks and control characters: the text may come from any program.
+func OneLine(s string) string {
+	s = strings.ReplaceAll(strings.TrimSpace(s), "\n", "; ")
+	return strings.Join(strings.FieldsFunc(s, func(r rune) bool { return unicode.In(r, unicode.Cc, unicode.Bidi_Control) }), " ")
+}

@@ -238,6 +238,7 @@ func (r *Reloader) apply(ctx context.Context, c, from *config.Config, everywhere
 	keepers := slices.Collect(maps.Values(r.Runners.units))
 	before := r.inUse()
 	restarted := r.Agent.Reload(ctx, machine.Reload{Apps: configs, Renewed: plan.Renewed}, defs)
+	r.Runners.Copies.Reloaded()
 	if everywhere {
 		r.noteApply(c, before)
 	}

@@ -39,6 +39,7 @@ type Store struct {
 	Log    *slog.Logger
 	Fatal  func(error) // called if the bucket can never be opened
 	Loaded func()      // called when the whole bucket was read; changes before that may have been missed
+	Others func()      // called when a key may have changed that is not for the state machine; may be nil
 	Roster *roster.Roster
 	Server *atomic.Pointer[embedded.Server] // nil inside: this node is no voter
 
@@ -90,6 +91,9 @@ func (s *Store) Watch(ctx context.Context, deliver func(policy.View)) error {
 			v.Exposed = s.exposed()
 		}
 		deliver(v)
+		if s.Others != nil && (v.Snapshot || len(v.Records) == 0) {
+			s.Others()
+		}
 		if v.Snapshot { // only now, so that the answer to a write can't overtake the snapshot
 			s.delivered.Store(new(v.Identity))
 		}

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,7 +16,6 @@ import (
 	"github.com/regent/regent/manager/internal/storage/internal/dircopy"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
-	"github.com/regent/regent/policy/status"
 )
 
 // Copier begins the copies of one app, keeps them away from its starts, and reports on them.
@@ -28,9 +25,11 @@ type Copier struct {
 	log     *slog.Logger
 	keeper  *dircopy.Keeper
 	limiter *rate.Limiter // for all standbys together
-	changed chan struct{}
+	changed chan struct{} // wakes the watch
 
-	turn      chan struct{} // has a value while somebody uses the keeper
+	steering atomic.Pointer[appdata.Steering] // never nil
+
+	turn      chan struct{} // has a value while somebody uses the keeper. A start takes it too, so it never meets a commit
 	replacing sync.Mutex    // keeps a look away from a commit
 	recovered atomic.Bool   // no commit is half done
 
@@ -40,9 +39,9 @@ type Copier struct {
 	mu       sync.Mutex
 	data     Data
 	schedule appdata.Schedule
-	attempt  *attempt // nil: none is under way
-	stuck    error    // why the last recovery has failed
-	holds    int
+	attempt  *attempt    // nil: none is under way. Only its conclude removes it, so there is never a second one
+	stuck    error       // why the last recovery has failed
+	holds    int         // the instances that may use the directories. While there is one, no attempt touches them
 	made     policy.Time // changes with each commit, so that a Look follows
 	database appdata.Database
 	searched bool // database describes what the directories have now
@@ -64,60 +63,37 @@ func (c *Copier) present() Data {
 	return c.data
 }
 
-// Wake has a value when Report or Steer should be called. Others may send to it too.
-func (c *Copier) Wake() chan struct{} { return c.changed }
-
 func (c *Copier) wake() { async.Offer(c.changed, struct{}{}) }
 
-// source describes what this node would copy now.
-func (c *Copier) source(r appdata.Record, own appdata.Report) appdata.Source {
-	st, holder := c.node.Status(), own.Holder
-	s := appdata.Source{Every: c.present().Every, Round: appIn(st, c.app).CopyRound, Unfit: own.State == appdata.Unfit}
-	for _, worse := range slices.Backward(appIn(st, c.app).Candidates) {
-		if worse.Node == c.node.Self {
-			break
-		}
-		s.Trails = s.Trails || own.Incomplete && worse.Node != holder && worse.Copy.Made > own.Copy.Made
-	}
-	for _, e := range r.Dirs {
-		s.Since, s.Final = max(s.Since, e.Since), max(s.Final, e.Final)
-	}
-	mayAnswer := func(n status.Node) bool {
-		return n.Name == holder && (n.State == status.NodeUp || n.State == status.NodeSuspect)
-	}
-	if holder != c.node.Self && s.Since != 0 && r.Accepted == "" && slices.ContainsFunc(st.Nodes, mayAnswer) {
-		s.Holder = holder
-	}
-	return s
+func (c *Copier) standby(r appdata.Record, own appdata.Report) appdata.Standby {
+	return appdata.Standby{Steering: *c.steering.Load(), Record: r, Own: own, Every: c.present().Every}
 }
 
-// Steer begins a copy if one is due. The report is that of the last Look. Call it at least once a second.
-func (c *Copier) Steer(r appdata.Record, own appdata.Report) {
-	if c.present().Every == 0 {
-		return
+// copyIfDue begins a copy if one is due, and returns how long to wait for the next one. The report is that of the last Look.
+func (c *Copier) copyIfDue(r appdata.Record, own appdata.Report) time.Duration {
+	standby := c.standby(r, own)
+	if standby.Every == 0 {
+		return appdata.Never
 	}
-	source := c.source(r, own)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if a := c.attempt; a != nil {
-		if c.schedule.IsOutdated(source) || source.Holder != a.source.Holder {
-			a.cancel()
+	standby.InUse = c.holds > 0
+	source, now := standby.Source(), c.node.now()
+	if c.attempt != nil {
+		if c.schedule.IsOutdated(source) {
+			c.attempt.cancel()
 		}
-		return
+		return appdata.Never // its end wakes the watch
 	}
-	if c.holds > 0 {
-		source.Holder = ""
+	if due := c.schedule.DueAt(source); now < due {
+		return due - now
 	}
-	if now := c.node.now(); now >= c.schedule.DueAt(source) {
-		c.schedule.Begin(now, source)
-		ctx, cancel := context.WithCancel(c.node.life)
-		c.attempt = &attempt{Copier: c, data: c.data, source: source, runsHere: c.holds > 0, cancel: cancel, shownAt: time.Now()}
-		go c.attempt.run(ctx)
-	}
+	c.schedule.Begin(now, source)
+	ctx, cancel := context.WithCancel(c.node.life)
+	c.attempt = &attempt{Copier: c, data: c.data, source: source, runsHere: standby.InUse, cancel: cancel, shownAt: time.Now()}
+	go c.attempt.run(ctx)
+	return appdata.Never
 }
-
-// errOvertaken ends an attempt without a result.
-var errOvertaken = errors.New("the data has another holder")
 
 // conclude notes the result of an attempt.
 func (c *Copier) conclude(ctx context.Context, err error) {
@@ -127,12 +103,11 @@ func (c *Copier) conclude(ctx context.Context, err error) {
 	now := c.node.now()
 	before := c.schedule.Fill(now, appdata.CopyReport{})
 	c.attempt = nil
-	switch {
-	case err == nil:
-		c.schedule.Succeeded(now)
-	case ctx.Err() == nil && !errors.Is(err, errOvertaken):
+	if err != nil {
 		c.log.Debug("a copy of the data has failed", "cause", err)
-		c.schedule.Failed(now, failureOf(err), shorten(err.Error()))
+	}
+	if err == nil || ctx.Err() == nil { // an attempt that was broken off has no result
+		c.schedule.End(now, err, failureOf(err))
 	}
 	if after := c.schedule.Fill(now, appdata.CopyReport{}); after.Failure != "" && after.Failure != before.Failure {
 		c.log.Warn("the node can't copy the app's data", "cause", err)
@@ -145,20 +120,8 @@ func failureOf(err error) appdata.Failure {
 		return appdata.NoRsync
 	case errors.Is(err, dircopy.ErrFull):
 		return appdata.Full
-	case errors.Is(err, appdata.ErrShared):
-		return appdata.Shared
 	}
-	return appdata.Failed
-}
-
-// shorten fits a text into the heartbeats. It may quote the names of files. The cause and the way out are at its end.
-func shorten(text string) string {
-	const head, tail, gap = 150, 247, "…"
-	text = status.OneLine(text)
-	if len(text) <= head+len(gap)+tail {
-		return text
-	}
-	return strings.ToValidUTF8(text[:head]+gap+text[len(text)-tail:], "")
+	return appdata.FailureOf(err)
 }
 
 // Report does no I/O. Call it before you get the record for Look, so that a round is never reported before its result.
@@ -190,25 +153,22 @@ func (c *Copier) Look(ctx context.Context, copied appdata.CopyReport, judge func
 	r := judge()
 	c.replacing.Unlock()
 	if err != nil { // a new copy from the holder repairs that
-		r = appdata.Report{State: appdata.Unfit, Holder: r.Holder, Problem: "can't finish a copy of the data: " + shorten(err.Error())}
+		r = appdata.Report{State: appdata.Unfit, Holder: r.Holder, Problem: "can't finish a copy of the data: " + appdata.Shorten(err.Error())}
 	}
+	r = appdata.WithCopy(r, copied)
 	if r.Holds {
-		copied = appdata.CopyReport{Every: copied.Every, Round: copied.Round}
 		c.mu.Lock()
 		c.searched = false // the app may create a database
 		c.mu.Unlock()
-	} else {
-		copied.Made = r.Copy.Made
 	}
-	if copied.Every > 0 {
+	if r.Copy.Every > 0 {
 		if err := dircopy.Check(); err != nil {
-			copied.Failure, copied.Error = appdata.NoRsync, err.Error()
+			r.Copy.Failure, r.Copy.Error = appdata.NoRsync, err.Error()
 		}
 	}
 	if aside := c.keeper.Aside(); len(aside) > 0 {
-		copied.Aside, copied.AsideCount = aside[0], len(aside)
+		r.Copy.Aside, r.Copy.AsideCount = aside[0], len(aside)
 	}
-	r.Copy = copied
 	c.lastLook.Store(&r)
 	return r
 }
@@ -277,12 +237,13 @@ func (c *Copier) Hold(ctx context.Context, user policy.App) (release func(), _ e
 	c.mu.Unlock()
 	started := policy.TimeOf(time.Now())
 	release = sync.OnceFunc(func() {
-		if user != c.app {
-			c.node.Stamps.Touch(c.node.life, c.app, c.present().Dirs, started)
+		if data := c.present(); user != c.app && data.Every > 0 {
+			c.node.Stamps.Touch(c.node.life, c.app, data.Dirs, started)
 		}
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.holds--
+		c.wake()
 	})
 	if err := c.inTurn(ctx, func() error { return c.keeper.Settle(ctx) }); err != nil {
 		return release, fmt.Errorf("%w: can't finish a copy: %w", appdata.ErrRefused, err)

@@ -53,7 +53,7 @@ func TestALookDoesNotWaitForACommit(t *testing.T) {
 
 func TestALongProblemKeepsItsWayOut(t *testing.T) {
 	const wayOut = ": this path is too long. Shorten or remove it"
-	got := shorten("/srv/web: " + strings.Repeat("ü", 500) + wayOut)
+	got := appdata.Shorten("/srv/web: " + strings.Repeat("ü", 500) + wayOut)
 	if len(got) > 400 || !utf8.ValidString(got) || !strings.HasPrefix(got, "/srv/web: ") || !strings.HasSuffix(got, wayOut) {
 		t.Errorf("got %d bytes: %s", len(got), got)
 	}

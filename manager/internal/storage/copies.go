@@ -15,14 +15,13 @@ import (
 	"github.com/regent/regent/manager/internal/storage/internal/stream"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
-	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
-	"github.com/regent/regent/policy/status"
 )
 
 // Data is what this node's own file says about the data of an app.
 type Data struct {
 	Dirs       []Dir
+	IsJob      bool
 	Every      time.Duration // 0: regent keeps no copies
 	Bandwidth  int64         // in bytes per second; 0: no limit
 	Databases  config.DatabaseCopies
@@ -39,12 +38,12 @@ type StreamSettings = stream.Settings
 
 // CopiesSettings are what Copies need from their node. All fields are required.
 type CopiesSettings struct {
-	Self   node.Name
-	Dir    string // for the state of the copies
-	Stamps *Stamper
-	Status func() *machine.Status
-	Stream func() StreamSettings // called only when the node is connected
-	Log    *slog.Logger
+	Self    node.Name
+	Dir     string // for the state of the copies
+	Stamps  *Stamper
+	Checked func(policy.App, appdata.Report) // tells the state machine
+	Stream  func() StreamSettings            // called only when the node is connected
+	Log     *slog.Logger
 }
 
 // Copies has the copies of one node. Its methods may be called from any goroutine.
@@ -54,14 +53,16 @@ type Copies struct {
 	end  context.CancelFunc
 	born time.Time
 
+	reloaded chan struct{}
+
 	mu       sync.Mutex
-	apps     map[policy.App]*Copier
-	endpoint *stream.Endpoint // nil until an app has the key
+	apps     map[policy.App]*Copier // none is ever removed, so its holds outlast a reload
+	endpoint *stream.Endpoint       // nil until an app has the key
 }
 
 // NewCopies does no I/O.
 func NewCopies(s CopiesSettings) *Copies {
-	c := &Copies{CopiesSettings: s, born: time.Now(), apps: map[policy.App]*Copier{}}
+	c := &Copies{CopiesSettings: s, born: time.Now(), apps: map[policy.App]*Copier{}, reloaded: make(chan struct{}, 1)}
 	c.life, c.end = context.WithCancel(context.Background())
 	return c
 }
@@ -87,12 +88,13 @@ func (c *Copies) Of(app policy.App) *Copier {
 			keeper:  dircopy.NewKeeper(app, filepath.Join(c.Dir, node.Token(string(app)))),
 			limiter: rate.NewLimiter(rate.Inf, 0),
 		}
+		c.apps[app].steering.Store(&appdata.Steering{})
 	}
 	return c.apps[app]
 }
 
-// Configure takes the apps with the key from a new configuration.
-func (c *Copies) Configure(all map[policy.App]Data) {
+// configure takes the apps with data from a new configuration.
+func (c *Copies) configure(all map[policy.App]Data) {
 	for app := range all {
 		c.Of(app)
 	}
@@ -130,16 +132,6 @@ func (c *Copies) dial(ctx context.Context, to node.Name) (net.Conn, error) {
 }
 
 func (c *Copies) now() time.Duration { return time.Since(c.born) }
-
-// appIn returns an empty app if the status lacks it.
-func appIn(st *machine.Status, name policy.App) *status.App {
-	for i := range st.Apps {
-		if st.Apps[i].Name == name {
-			return &st.Apps[i]
-		}
-	}
-	return &status.App{}
-}
 
 // CheckRsync returns why this machine can't copy any data.
 func CheckRsync() error { return dircopy.Check() }

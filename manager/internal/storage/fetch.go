@@ -69,8 +69,8 @@ func (a *attempt) try(ctx context.Context) error {
 	switch {
 	case err != nil:
 		return err
-	case a.Copier.source(own.Record, report).Holder != a.source.Holder:
-		return errOvertaken
+	case a.standby(own.Record, report).Source().Holder != a.source.Holder:
+		return appdata.ErrOvertaken
 	case a.source.Holder == "":
 		return nil
 	}
@@ -80,27 +80,11 @@ func (a *attempt) try(ctx context.Context) error {
 	if err := a.makeVolumes(ctx, own); err != nil {
 		return err
 	}
-	return a.judge(ctx, a.copy(ctx))
-}
-
-// judge returns the result of an attempt. The slower standby of a move sees the app start elsewhere, which is no failure.
-func (a *attempt) judge(ctx context.Context, failure error) error {
-	if failure == nil && !a.source.Round.Last {
-		return nil
-	}
-	own, report, err := a.see(ctx)
-	now := a.Copier.source(own.Record, report)
-	switch {
-	case err != nil:
+	failure := a.copy(ctx)
+	if own, report, err = a.see(ctx); err != nil {
 		return err
-	case now.Since != a.source.Since, now.Holder != a.source.Holder:
-		return errOvertaken
-	case failure != nil || report.State == appdata.Fit && !report.Incomplete:
-		return failure
-	case now.Round != a.source.Round:
-		return errOvertaken
 	}
-	return fmt.Errorf("the app has left no final stamp on %s. See the log of that node", a.source.Holder)
+	return a.standby(own.Record, report).Outcome(a.source, failure)
 }
 
 func (a *attempt) see(ctx context.Context) (Sight, appdata.Report, error) {
@@ -225,7 +209,7 @@ func (a *attempt) commit(ctx context.Context, fetched *dircopy.Fetched, wanted c
 func (a *attempt) noteDatabase(found dircopy.Database) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.database, a.searched = appdata.Database{Kind: string(found.Kind), Path: shorten(found.Path)}, true
+	a.database, a.searched = appdata.Database{Kind: string(found.Kind), Path: appdata.Shorten(found.Path)}, true
 }
 
 // searchDatabase is for a standby that has got no copy since its boot, or since the app has left it.

@@ -316,7 +316,7 @@ func (o *owner) renew(ctx context.Context, dir *opened, h held, due bool, why oc
 		next := appdata.Entry{Stamp: h.Later(o.now()), Mount: h.Mount, Empty: dir.IsBlank()}
 		next.Bare = dir.Empty
 		if why == ended {
-			next.Final = next.Start
+			next.Stamp = appdata.AtEnd(next.Stamp)
 		}
 		o.repin(dir)
 		if err := o.stamp(ctx, dir, next); err != nil && h.Empty && !next.Empty && !dir.Mount {

@@ -23,7 +23,7 @@ func (c *Copies) serve(ctx context.Context, peer node.Name, conn net.Conn) {
 	if err != nil {
 		return
 	}
-	if !slices.Contains(slices.Concat(appIn(c.Status(), r.App).Nodes...), peer) {
+	if !slices.Contains(c.Steering(r.App).Nodes, peer) {
 		_ = refuse(conn, fmt.Errorf("%s is not in the list of the app", peer))
 		return
 	}

@@ -20,9 +20,7 @@ import (
 	"github.com/regent/regent/internal/testkit/bubble"
 	"github.com/regent/regent/manager/internal/storage/internal/dircopy"
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
-	"github.com/regent/regent/policy/status"
 )
 
 var finalStamp = appdata.Entry{Stamp: appdata.Stamp{ID: "id", Node: "a@h", Since: 1, Start: 1, Age: policy.Duration(time.Second), Time: 1, Final: 1}}
@@ -52,11 +50,9 @@ func newHolder(t *testing.T) holder {
 	c := NewCopies(CopiesSettings{
 		Self: "a@h", Dir: t.TempDir(), Log: slog.New(slog.DiscardHandler),
 		Stamps: NewStamper(StamperSettings{Self: "a@h", Open: func() (Store, error) { return endedOnA{}, nil }}),
-		Status: func() *machine.Status {
-			return &machine.Status{Apps: []status.App{{Name: "web", Nodes: [][]node.Name{{"a@h"}, {"b@h"}}}}}
-		},
 	})
 	t.Cleanup(c.Close)
+	c.Steer("web", appdata.Steering{Nodes: []node.Name{"a@h", "b@h"}})
 	locate := func(context.Context) (string, error) { return dir, nil }
 	c.Of("web").configure(Data{
 		Dirs:  []Dir{{Name: "/data", Locate: locate, MaxLag: time.Hour, Kept: true}},

@@ -1,4 +1,14 @@
-// Package storage writes and reads the stamps in the directories of apps, and records them in the store. Package appdata decides.
+// Package storage stamps the directories of apps, and keeps their copies on the standbys. Package appdata decides.
+// It knows of the cluster only the records of the data, and what the state machine tells [Copies.Steer].
+//
+// A [Stamper] judges and stamps the directories for each start. One copy goes this way:
+//
+//  1. The standby's watch looks at the directories, reports on them, and begins an attempt when one is due (watch.go).
+//  2. The attempt opens a stream of package stream. The holder checks the peer, and offers its stamps (serve.go).
+//  3. Package dircopy fetches the changes into a stage. Both ends then repeat their checks (fetch.go).
+//  4. The attempt commits the stage with its stamp, between two looks. The next look reports the new copy.
+//
+// A start breaks the attempt off, and waits for a commit: see [Copier.Hold].
 package storage
 
 import (
@@ -54,7 +64,7 @@ func (st *Stamper) now() policy.Time { return policy.TimeOf(st.born).Add(time.Si
 
 const (
 	stampEvery = time.Minute
-	lookEvery  = time.Second           // how often the owner looks whether its stamps are still right
+	lookEvery  = time.Second           // how often the owner looks whether its stamps are still right, and a standby at doubtful data
 	createMax  = 5 * time.Second       // how long an app may take to create a directory, before the status complains
 	answerMax  = time.Minute           // for the disks and the store together
 	requestMax = 2 * time.Second       // for the store
@@ -143,9 +153,9 @@ func (st *Stamper) KeepIdle(ctx context.Context, app policy.App, dirs []Dir) {
 	}
 }
 
-// ForgetLack withdraws the remark about a directory that the last run of a job has not created. Call it when the job has left
+// forgetLack withdraws the remark about a directory that the last run of a job has not created. Call it when the job has left
 // this node, or has new settings.
-func (st *Stamper) ForgetLack(app policy.App) {
+func (st *Stamper) forgetLack(app policy.App) {
 	if found, ok := st.owners.Load(app); ok && found.(*owner).lacks.Swap(nil) != nil {
 		st.Remark(app, "")
 	}

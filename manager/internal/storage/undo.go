@@ -7,7 +7,6 @@ import (
 	"errors"
 	"io"
 	"io/fs"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -180,8 +179,7 @@ func (o *owner) undo(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	sameStart := func(a, b appdata.Entry) bool { return a.SameOwner(b.Stamp) && a.Start == b.Start }
-	if stored.Accepted != "" || !maps.EqualFunc(stored.Dirs, o.written, sameStart) {
+	if !appdata.EndsWith(stored.Record, o.written) {
 		return errors.New("the record has changed")
 	}
 	o.epoch = 0 // the next start must read the record

@@ -38,11 +38,12 @@ func (b copyBar) Take(h Host, i *run.Instance, s run.Start) (func() error, error
 	}, err
 }
 
-// Copied describes the app's data for its copies.
+// Copied describes the app's data for its watch and its copies.
 func (w Workload) Copied() storage.Data {
 	d := w.def
 	return storage.Data{
-		Dirs: w.VisibleData(), Every: d.CopyEvery, Bandwidth: int64(d.CopyBandwidth), Databases: d.DatabaseCopies,
+		Dirs: w.VisibleData(), IsJob: d.Schedule.IsSet(),
+		Every: d.CopyEvery, Bandwidth: int64(d.CopyBandwidth), Databases: d.DatabaseCopies,
 		NumericIDs: d.Compose != "", // the users of a container are not those of its machine
 		MakeVolume: w.MakeVolume, Check: d.checkCopied, KeepsNumbers: (&ownerRule{def: d}).keepsNumbers,
 	}

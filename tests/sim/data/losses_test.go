@@ -169,7 +169,7 @@ func (l *ledger) save(n node.Name) {
 func (l *ledger) stampFinal(n node.Name) {
 	dir := l.dirs[n]
 	dir.stamp = dir.stamp.Later(l.tick())
-	dir.stamp.Final = dir.stamp.Start
+	dir.stamp = appdata.AtEnd(dir.stamp)
 }
 
 // failToStart is a start that writes nothing, and is undone.

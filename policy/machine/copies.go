@@ -274,6 +274,13 @@ func (k keeping) firstChoice() node.Name {
 	return n
 }
 
+// isAwaitedBefore reports whether a node that is no worse than n leaves the free group to this one. If this node
+// waited for a start command on n, nobody would start the group.
+func (k keeping) isAwaitedBefore(n node.Name) bool {
+	yields := func(other node.Name) bool { return !k.head.Spec.Better(n, other) && k.m.candidate(k.head, other) }
+	return k.firstChoice() == k.m.cfg.Self && slices.ContainsFunc(k.head.Spec.Nodes(), yields)
+}
+
 // isNewerOn reports whether the copies of the group on one node are newer than on another.
 func (k keeping) isNewerOn(n, other node.Name) bool {
 	var theirs, others appdata.Version

@@ -114,6 +114,9 @@ func (m *Machine) awaitsStart(a *app) bool {
 	a.firstStart.waits = true
 	for _, n := range a.Spec.Nodes() {
 		if a.Spec.Better(n, m.cfg.Self) && (m.mayStillBeStarted(a, n, m.cfg.Self) || m.comingUp(a, n) || m.isUnheardVoter(n)) {
+			if m.keepingOf(a).isAwaitedBefore(n) {
+				return false
+			}
 			a.firstStart.node = n
 			return true
 		}

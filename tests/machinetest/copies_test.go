@@ -246,6 +246,25 @@ func TestTheNewestCopyReplacesALostHolder(t *testing.T) {
 	k.want("n1", 2, 1)
 }
 
+// n1 leaves the app to the holder n3. So n3 must not wait for n2, which has got no start command.
+func TestAHolderWaitsForNoStartCommandThatTheBestNodeHas(t *testing.T) {
+	k := keptOnN1(t)
+	k.order("n3", takeMyapp, "ok")
+	for _, name := range []string{"n1", "n2", "n3"} {
+		k.order(name, machine.Command{Verb: machine.VerbStop, App: "myapp"}, "ok")
+	}
+	k.run(10 * time.Second)
+	k.wantOn("")
+	for _, name := range []string{"n3", "n1"} {
+		k.node(name).call(machine.Command{Verb: machine.VerbStart, App: "myapp"})
+		k.run(10 * time.Second)
+	}
+	k.wantOn("n1")
+	if k.losses > 0 {
+		t.Error("the start has lost writes")
+	}
+}
+
 func TestADatabaseMovesButDoesNotFailOver(t *testing.T) {
 	k := keptOnN1(t, func(k *keptCluster) { k.database = true })
 	k.order("n2", takeMyapp, "ok")

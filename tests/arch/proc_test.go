@@ -2,6 +2,7 @@ package arch
 
 import (
 	"go/ast"
+	"go/types"
 	"regexp"
 	"strings"
 	"testing"
@@ -25,6 +26,9 @@ func TestFilesInProcAreParsedInOnePackage(t *testing.T) {
 			continue
 		}
 		ast.Inspect(f.ast, func(n ast.Node) bool {
+			if call, ok := n.(*ast.CallExpr); ok && types.ExprString(call.Fun) == "appdata.Contains" {
+				return false // it only compares two paths
+			}
 			literal, ok := n.(*ast.BasicLit)
 			if !ok {
 				return true

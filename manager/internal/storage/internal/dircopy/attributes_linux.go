@@ -14,6 +14,7 @@ import (
 
 const (
 	accessACL  = "system.posix_acl_access"
+	defaultACL = "system.posix_acl_default"
 	capability = "security.capability"
 	xattrMax   = 64 << 10 // the kernel's limit for a value, and for all names of a file
 )

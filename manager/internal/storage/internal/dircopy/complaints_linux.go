@@ -33,7 +33,8 @@ var (
 		"Remove some on the owner, with setfattr -x or setfacl -b")
 	errOddAttribute = errors.New("this file system can't store one of its extended attributes, or its ACL. " +
 		"Remove that on the owner, or use ext4, XFS or Btrfs here")
-	errLongLink = errors.New("this link is too long for this file system: XFS holds 1023 bytes. Shorten or remove it on the owner")
+	errTwoQuotas = errors.New("this hard link joins two project quotas of this machine. Remove one quota here, or the link on the owner")
+	errLongLink  = errors.New("this link is too long for this file system: XFS holds 1023 bytes. Shorten or remove it on the owner")
 )
 
 func fileIn(line string) string {
@@ -110,6 +111,8 @@ func (c *complaints) explain(err error) error {
 		return about(c.file, errOddAttribute)
 	case strings.Contains(c.cause, `symlink "`) && endsWith(c.cause, unix.ENAMETOOLONG):
 		return about(c.file, errLongLink)
+	case strings.Contains(c.cause, `link "`) && endsWith(c.cause, unix.EXDEV):
+		return about(c.file, errTwoQuotas)
 	}
 	for _, full := range []unix.Errno{unix.ENOSPC, unix.EDQUOT} {
 		if endsWith(c.cause, full) {

@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"unsafe"
 
@@ -108,6 +109,10 @@ func TestProjectQuotas(t *testing.T) {
 		}
 		p.copyExactly()
 
+		p.sh(`ln users/ann/f users/bob/hard`)
+		p.expectFailure("this hard link joins two project quotas")
+		p.sh(`rm users/bob/hard`)
+
 		p.sh(`echo 10 >users/bob/f`)
 		f := p.fetched()
 		assign("users/bob", 10)
@@ -136,10 +141,19 @@ func TestACommitThatWouldFailDoesNotBegin(t *testing.T) {
 
 		p.sh(`echo own >"$T/d/own"`)
 		f = p.fetched()
-		p.sh(`cat /dev/zero >"$B/b/filler" || true`)
-		p.commitFails(f, "the disk or the quota is full")
-		p.sh(`rm "$B/b/filler"`)
+		p.sh(`chattr +i "$B/b"`)
+		p.commitFails(f, `"..": it can't be changed`)
+		p.sh(`chattr -i "$B/b"`)
+		commitOnFullDisk := func() {
+			f := p.fetched()
+			p.sh(`cat /dev/zero >"$B/b/filler" || true`)
+			p.commitFails(f, "the disk or the quota is full")
+			p.sh(`rm "$B/b/filler"`)
+		}
+		commitOnFullDisk()
 		p.copyExactly("d/own=own")
+		p.setAttribute("d", "user.note", make([]byte, 600))
+		commitOnFullDisk()
 
 		if !p.encrypt(p.target + "/empty") {
 			return
@@ -147,6 +161,31 @@ func TestACommitThatWouldFailDoesNotBegin(t *testing.T) {
 		p.sh(`echo 3 | tee a empty/f`)
 		p.commitFails(p.fetched(), `"empty": it is encrypted`)
 	})
+}
+
+func TestATargetThatRootOfAContainerCannotChange(t *testing.T) {
+	const targetVariable = "DIRCOPY_TEST_TARGET"
+	if os.Getenv(childVariable) != "" {
+		p := newPair(t)
+		p.moveTo(p.source, os.Getenv(targetVariable))
+		p.sh(`echo 1 >f; echo stamp >"$T/.regent-stamp-web"`)
+		p.commitFails(p.fetched(), "root of this container can't change it")
+		return
+	}
+	if os.Geteuid() != 0 {
+		t.Skip("needs root")
+	}
+	parent, err := os.MkdirTemp("/tmp", "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(parent) })
+	if out, err := exec.Command("install", "-d", "-m", "777", "-o", "70000", parent+"/data").CombinedOutput(); err != nil {
+		t.Skip(err, string(out)) // this machine is such a container itself
+	}
+	users := []syscall.SysProcIDMap{{Size: 65536}}
+	container := &syscall.SysProcAttr{Cloneflags: unix.CLONE_NEWUSER, UidMappings: users, GidMappings: users, GidMappingsEnableSetgroups: true}
+	rerun(t, "^"+t.Name()+"$", container, targetVariable+"="+parent+"/data")
 }
 
 func TestAnEncryptedTarget(t *testing.T) {

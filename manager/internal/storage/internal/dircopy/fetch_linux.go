@@ -95,6 +95,10 @@ func (k *Keeper) fetchAll(t *talk, r Request, m *meter, result *Fetched) error {
 		if err != nil {
 			return about(target.Path, err)
 		}
+		if err := b.followNames(s.target.root); err != nil {
+			s.close()
+			return about(target.Path, err)
+		}
 		f := fetch{
 			site: s, talk: t, meter: m, files: scanner{advance: t.advance},
 			question: question{Source: i, Sources: len(r.Targets), Last: r.Last},

@@ -17,10 +17,11 @@ import (
 
 const childVariable = "DIRCOPY_TEST_CHILD"
 
-func rerun(t *testing.T, tests string, attr *syscall.SysProcAttr) {
+func rerun(t *testing.T, tests string, attr *syscall.SysProcAttr, env ...string) {
 	t.Parallel()
 	cmd := exec.Command("/proc/self/exe", "-test.run="+tests, fmt.Sprint("-seed=", *firstSeed), fmt.Sprint("-seeds=", *seeds))
 	cmd.Env = append(os.Environ(), childVariable+"=1", "TMPDIR=/tmp", "GOTMPDIR=")
+	cmd.Env = append(cmd.Env, env...)
 	cmd.Dir, cmd.SysProcAttr = "/", attr
 	out, err := cmd.CombinedOutput()
 	if errors.Is(err, os.ErrPermission) {

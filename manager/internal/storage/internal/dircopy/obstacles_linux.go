@@ -14,6 +14,7 @@ var (
 	errLocked    = errors.New("it can't be changed on this machine. Unlock it with chattr -ia")
 	errEncrypted = errors.New("it is encrypted on this machine, and takes no file from outside. Encrypt all of the data, or none")
 	errChanged   = errors.New("it has changed on this machine during the copy")
+	errUnmapped  = errors.New("root of this container can't change it. On the host, give it to a user of the container")
 	errSticky    = errors.New("it belongs to another user, in a sticky directory. Give it to the node's user")
 )
 
@@ -84,7 +85,7 @@ func (in *inspection) entry(e entry) error {
 		if !now.isDir() {
 			return about(e.path, errChanged)
 		}
-		return nil
+		return about(e.path, in.checkAdoption(e.path))
 	}
 	if err := checkRemoval(parent, now); err != nil {
 		return about(e.path, err)
@@ -93,6 +94,45 @@ func (in *inspection) entry(e entry) error {
 		return about(parentPath, err)
 	}
 	return about(parentPath, in.checkRoom(parent, e, now))
+}
+
+// checkAdoption reports whether a directory of the target can get the attributes of its counterpart in the stage.
+func (in *inspection) checkAdoption(path string) error {
+	d, err := in.target.dir(path)
+	if err != nil {
+		return err
+	}
+	// The kernel allows this flag only to those who may change the attributes.
+	fd, err := d.open(".", unix.O_DIRECTORY|unix.O_NOATIME)
+	if err == nil {
+		dir(fd).close()
+	} else if unlessDenied(err) == unix.EPERM {
+		return errUnmapped
+	}
+	twin := in.twin
+	if path != top {
+		if twin, err = in.stage.dir(path); err != nil {
+			return err
+		}
+	}
+	has, err := d.xattrs()
+	if err != nil {
+		return err
+	}
+	wants, err := twin.xattrs()
+	if err != nil {
+		return err
+	}
+	var growth amount
+	for name, value := range wants {
+		if has[name] != value {
+			growth.bytes += blockSize + int64(len(value))
+		}
+	}
+	if growth.bytes == 0 {
+		return nil
+	}
+	return in.claim(d, growth)
 }
 
 // checkRemoval is for a node that is not root.
@@ -146,6 +186,9 @@ func (in *inspection) checkRoom(parent dir, e entry, now version) error {
 	}
 	if !mustBeSaved(e, now) {
 		return nil
+	}
+	if home, _ := in.home.stat(""); home.is(locked) {
+		return about("..", errLocked)
 	}
 	if path != in.last {
 		in.last = path

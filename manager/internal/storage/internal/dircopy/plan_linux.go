@@ -5,6 +5,7 @@ package dircopy
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -29,6 +30,9 @@ func (f *fetch) ownFiles(add func(entry) error) error {
 		}
 		return add(entry{path: file.path, ours: file.version})
 	})
+	if errors.Is(err, errTooDeep) || errors.Is(err, errTooLong) {
+		return fmt.Errorf("on the standby: %w", err)
+	}
 	return err
 }
 

@@ -59,7 +59,7 @@ func (v vandal) change() {
 	anything := v.existing(regular, fs.ModeDir, fs.ModeSymlink, fs.ModeNamedPipe)
 	id := func() uint32 { return pick[uint32](v, 0, 1, 33, 54321) }
 	attribute := pick(v, "user.a", "user.b/system.c", "trusted.d", "security.e")
-	aclName := pick(v, accessACL, "system.posix_acl_default")
+	aclName := pick(v, accessACL, defaultACL)
 	fileCapability := binary.LittleEndian.AppendUint32([]byte{1, 0, 0, 2}, 1<<v.IntN(20))
 	fileCapability = append(fileCapability, make([]byte, 12)...)
 	create := func() error { return writeRegular(v.newName(), v.text(v.IntN(9000))) }
@@ -132,7 +132,7 @@ func TestRandomChanges(t *testing.T) {
 			t.Run(first+"-"+second, func(t *testing.T) {
 				withDisks(t, first, second, func(p *pair) {
 					// The stage inherits this, and must not pass it on.
-					p.must(unix.Setxattr(p.base+"/b", "system.posix_acl_default", acl(7, 7), 0))
+					p.must(unix.Setxattr(p.base+"/b", defaultACL, acl(7, 7), 0))
 					for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
 						random := rand.New(rand.NewPCG(seed, uint64(i+len(second))))
 						for round := 1; round <= rounds && !t.Failed(); round++ {

@@ -34,7 +34,8 @@ var (
 	changesUser = regexp.MustCompile(`(?:^|[ /])(?:setpriv .*?--reuid[= ]|chroot .*?--userspec[= ]|(?:gosu|su-exec) |` +
 		`(?:sudo|runuser) (?:-\S+ )*?(?:-u ?|--user[= ])#?|(?:su|runuser) (?:-s \S+ |-\S* )*)([^\s:-][^\s:]*)`)
 
-	startsContainer = regexp.MustCompile(`^((podman|docker|nerdctl|runc|crun)(-compose)?( \S+)* (run|start|up|play)|systemd-nspawn)( |$)`)
+	startsContainer = regexp.MustCompile(`^(?i)\$?\{?((podman|docker|nerdctl|runc|crun)\}?(-compose)?( \S+)* (run|start|up|play)|systemd-nspawn)( |$)`)
+	entersContainer = regexp.MustCompile(`^\S+ (compose |container )?exec `)
 )
 
 // IsRoot reports whether the commands start as root.
@@ -52,24 +53,34 @@ func (l Launch) KeepsNumbers() bool {
 	for _, command := range l.Commands {
 		texts = append(texts, inShell.ReplaceAllString(strings.Join(command, " "), ""))
 	}
+	keeps := false
 	for _, text := range texts {
-		text = unquote.Replace(comment.ReplaceAllString(text, ""))
-		if slices.ContainsFunc(separator.Split(text, -1), l.usesNumbers) {
-			return true
+		for _, words := range simpleCommands(text) {
+			if numbers, tells := l.usesNumbers(words); tells {
+				keeps = numbers // the last one counts, because a script prepares first, and then starts the app
+			}
 		}
 	}
-	return false
+	return keeps
 }
 
-// usesNumbers judges one simple command of a shell.
-func (l Launch) usesNumbers(command string) bool {
-	words := strings.Fields(command)
-	for len(words) > 0 && strings.Contains(words[0], "=") { // a variable
-		words = words[1:]
+// simpleCommands splits the text of a shell. No result is empty.
+func simpleCommands(text string) (all [][]string) {
+	text = unquote.Replace(comment.ReplaceAllString(text, ""))
+	for _, command := range separator.Split(text, -1) {
+		words := strings.Fields(command)
+		for len(words) > 0 && strings.Contains(words[0], "=") { // a variable
+			words = words[1:]
+		}
+		if len(words) > 0 {
+			all = append(all, words)
+		}
 	}
-	if len(words) == 0 {
-		return false
-	}
+	return all
+}
+
+// usesNumbers judges one simple command. It tells nothing unless it starts a container or changes the user.
+func (l Launch) usesNumbers(words []string) (numbers, tells bool) {
 	user := l.User
 	programs := words[:1]
 	if wrapper.MatchString(path.Base(words[0])) {
@@ -80,19 +91,25 @@ func (l Launch) usesNumbers(command string) bool {
 	}
 	for i, program := range programs {
 		call := path.Base(program) + " " + strings.Join(words[i+1:], " ")
-		if startsContainer.MatchString(call) && (isRoot(user) || strings.HasPrefix(call, "docker")) { // Docker's daemon is root
-			return true
+		starts := startsContainer.MatchString(call) && !entersContainer.MatchString(call)
+		if starts && (isRoot(user) || strings.HasPrefix(call, "docker")) { // Docker's daemon is root
+			return true, true
 		}
 	}
-	return userNumber.MatchString(user)
+	return userNumber.MatchString(user), user != l.User && !isRoot(user)
 }
 
-// Files returns the words of the commands that may name a script.
+// Files returns the words of the commands that may name a script that starts the app.
 func (l Launch) Files() (files []string) {
 	for _, command := range l.Commands {
-		for word := range strings.FieldsSeq(separator.ReplaceAllString(unquote.Replace(strings.Join(command, " ")), " ")) {
-			if strings.Contains(word, "/") || strings.HasSuffix(word, ".sh") {
-				files = append(files, word)
+		for _, words := range simpleCommands(strings.Join(command, " ")) {
+			if !wrapper.MatchString(path.Base(words[0])) {
+				words = words[:1] // its arguments may name a hook
+			}
+			for _, word := range words {
+				if strings.Contains(word, "/") || strings.HasSuffix(word, ".sh") {
+					files = append(files, word)
+				}
 			}
 		}
 	}

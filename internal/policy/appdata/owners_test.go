@@ -22,7 +22,10 @@ func TestWhichAppsKeepTheNumbersOfOwners(t *testing.T) {
 		{"", "setpriv --reuid=901 --clear-groups db", true},
 		{"", "chroot --userspec 901:901 /srv/box db", true},
 		{"", "sh -c exec gosu 901:901 db", true},
+		{"", "sh -c runuser -u bob -- prepare; exec ${PODMAN} run db; echo done", true},
 
+		{"", "sh -c docker start redis; exec runuser -u postgres -- postgres", false},
+		{"", "sh -c docker exec proxy ctl start; db", false},
 		{"", "/usr/sbin/nginx -g daemon on; master_process on;", false},
 		{"0", "/usr/bin/db", false},
 		{"postgres", "/usr/bin/db --port 5432", false},
@@ -40,5 +43,12 @@ func TestWhichAppsKeepTheNumbersOfOwners(t *testing.T) {
 		if asCommand.KeepsNumbers() != c.want || asScript.KeepsNumbers() != c.want {
 			t.Errorf("%q as %q: got %v, and %v in a script", c.command, c.user, asCommand.KeepsNumbers(), asScript.KeepsNumbers())
 		}
+	}
+}
+
+func TestAHookDoesNotStartTheApp(t *testing.T) {
+	l := Launch{Commands: [][]string{{"/usr/bin/db", "--backup-hook", "/opt/backup.sh"}, {"sh", "-e", "start.sh"}}}
+	if got := strings.Join(l.Files(), " "); got != "/usr/bin/db start.sh" {
+		t.Errorf("got %s", got)
 	}
 }

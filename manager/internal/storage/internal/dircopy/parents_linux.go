@@ -141,7 +141,9 @@ func (b *builder) followNames(target dir) error {
 		if err != nil {
 			continue // a node that is not root may be unable to open it
 		}
-		if all, _ := d.xattrs(); all[provisional] == d.accessOf() {
+		path, _ := os.Readlink(procPath(int(d))) // then no name fits
+		all, _ := d.xattrs()
+		if filepath.Base(path) == filepath.Base(p.Path) && all[provisional] == d.accessOf() {
 			err = d.resemble(p, b.numericIDs)
 		}
 		d.close()

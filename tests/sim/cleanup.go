@@ -92,7 +92,8 @@ func (w *World) noteBlock(r *run) {
 				w.command(a, machine.Command{Verb: machine.VerbReset, App: r.app})
 			}
 		}
-		if r.node.unclean[r.app] != "" || rec != nil && rec.IsBlocked() {
+		// During faults, the write of the block may still be on its way.
+		if w.round.faults || r.node.unclean[r.app] != "" || rec != nil && rec.IsBlocked() {
 			w.after(time.Second, reset)
 		}
 	}

@@ -162,7 +162,7 @@ func newUndrain() *cobra.Command {
 		Long: `Lets a drained node run apps again. Its local apps start. An app moves back if the node comes
 earlier in the app's list, as it does when a node returns.
 
-If an app would start at once on this node's incomplete copy of its data, the command changes
+If an app would then fail over to this node's incomplete copy of its data, the command changes
 nothing, unless you add --lose-data.
 
 If the node is a voter, the command then waits until it is up and has a complete copy of the

@@ -18,7 +18,7 @@ import (
 // An order is a command for the whole cluster that lasts: start, stop, drain, pause and their opposites.
 // Any node can take it.
 
-const loseDataAtStart = "also let apps start on incomplete copies, and lose their latest writes"
+const loseDataAtStart = "go on even if an app then fails over to an incomplete copy, after its usual wait"
 
 // nodeForOrder returns the node that gets an order. That node checks whether a resume or an undrain would lose data, and
 // version 0.5.0 does not. So during an upgrade, these orders go to a node with the version of this command.

@@ -55,7 +55,7 @@ func newResume() *cobra.Command {
 		Long: `Ends the pause of one app, or the pause of the whole cluster. The command lists the moves that
 had to wait. If a move is still needed, it happens now.
 
-If an app would start at once on an incomplete copy of its data, the command changes nothing,
+If an app would then fail over to an incomplete copy of its data, the command changes nothing,
 unless you add --lose-data. When a pause ends by itself, such an app fails over as usual.`,
 		Example: `  regent resume
   regent resume myapp`,

@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/regent/regent/internal/policy/appdata"
@@ -10,11 +11,11 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// When does the end of a pause or of a drain need the operator's consent? Either can keep an app from a failover that
-// loses data. If the wait for the holder is over, the command would start that failover at once, so it is refused.
+// When does the end of a pause or of a drain need the operator's consent? Whenever it lets an app come to start on an
+// incomplete copy. It does not matter how much of the wait for the holder is left: each node counts that time for itself.
 //
-// While the app still waits for its holder, the command loses nothing, and the usual waits decide (holder.go). They also
-// decide when a pause or a drain ends by itself: nobody could be asked then, and the operator has chosen that time.
+// When a pause or a drain ends by itself, the usual waits decide (holder.go). Nobody could be asked then, and the operator
+// has chosen that time.
 
 // refuseResume refuses to end a pause if an app would then start on an incomplete copy.
 func (m *Machine) refuseResume(c *call) *Refusal {
@@ -26,11 +27,11 @@ func (m *Machine) refuseResume(c *call) *Refusal {
 			continue
 		}
 		able := m.ableButForData(a)
-		if slices.ContainsFunc(able, m.keepsAllData(a)) {
-			continue
+		if slices.ContainsFunc(able, func(n node.Name) bool { return m.isFitOn(a, n) && len(m.lostByMove(a, n)) == 0 }) {
+			continue // such a node goes first: see hasBetterStandby
 		}
 		for _, n := range able {
-			if h := m.lostAtOnce(false, a, n); h.app != nil {
+			if h := m.lostInTheEnd(false, a, n); h.app != nil {
 				return m.refuseToRelease(h, n, status.ResumeCommand(&c.order))
 			}
 		}
@@ -45,10 +46,13 @@ func (m *Machine) refuseUndrain(c *call) *Refusal {
 		return nil
 	}
 	for _, a := range m.apps {
-		if !m.awaitsStartSomewhere(a) || !m.mayTakeAfterDrain(a, n) || slices.ContainsFunc(m.ableButForData(a), m.keepsAllData(a)) {
+		if !m.awaitsStartSomewhere(a) || !m.mayTakeAfterDrain(a, n) {
 			continue
 		}
-		if h := m.lostAtOnce(m.pauseOf(a) != nil, a, n); h.app != nil {
+		if slices.ContainsFunc(m.ableButForData(a), func(other node.Name) bool { return m.isFitOn(a, other) }) {
+			continue // the app does not depend on this drain
+		}
+		if h := m.lostInTheEnd(m.pauseOf(a) != nil, a, n); h.app != nil {
 			return m.refuseToRelease(h, n, "regent undrain "+string(n))
 		}
 	}
@@ -56,17 +60,21 @@ func (m *Machine) refuseUndrain(c *call) *Refusal {
 }
 
 func (m *Machine) refuseToRelease(h holding, n node.Name, command string) *Refusal {
-	return refuse(RefuseLosesData, "nothing has changed, because %s would start at once: %s. "+
+	loss := trouble.WouldLose(h.app.App, n, h.holder)
+	if m.dataOn(h.app, n).State == appdata.Pending {
+		loss = fmt.Sprintf("%s has not checked its data yet, so %s may lose its latest writes on %s", n, h.app.App, h.holder)
+	}
+	return refuse(RefuseLosesData, "nothing has changed, because %s would fail over: %s. "+
 		"To keep them, bring %s back with its data, or first run: regent stop %[1]s. To accept the loss, run: %[4]s --lose-data",
-		m.placer(h.app).App, trouble.WouldLose(h.app.App, n, h.holder), h.holder, command)
+		m.placer(h.app).App, loss, h.holder, command)
 }
 
-// awaitsStartSomewhere reports whether the app should run, has no owner, and decides for itself where it starts.
+// awaitsStartSomewhere reports whether the app should run, has no owner that is heard, and decides for itself where it starts.
 func (m *Machine) awaitsStartSomewhere(a *app) bool {
 	if a.Spec == nil || a.rec == nil || m.follows(a) {
 		return false
 	}
-	return !a.isStopped() && !m.isOrderedToStop(a) && !m.live(a.rec.Owner)
+	return !a.isStopped() && !m.isOrderedToStop(a) && m.liveOwner(a) == ""
 }
 
 // endsLastPause reports whether the app is paused, and would not be after this resume.
@@ -97,15 +105,33 @@ func (m *Machine) ableButForData(a *app) []node.Name {
 	})
 }
 
-// keepsAllData returns the test for a node that starts the app without a loss. Such a node goes first: see hasBetterStandby.
-func (m *Machine) keepsAllData(a *app) func(node.Name) bool {
-	return func(n node.Name) bool { return len(m.lostByMove(a, n)) == 0 && !m.failedOn(a, n) }
+// isFitOn reports whether node n has found data that the app's group can start on, and has not failed to run it.
+func (m *Machine) isFitOn(a *app, n node.Name) bool {
+	return !m.failedOn(a, n) && !slices.ContainsFunc(m.groupOrSelf(a), func(b *app) bool {
+		state := m.dataOn(b, n).State
+		return state != appdata.Fit && (b.HasData || state != "")
+	})
 }
 
-// lostAtOnce returns data that node n lacks, if that node need not wait for any holder. Otherwise the result is empty.
-func (m *Machine) lostAtOnce(paused bool, a *app, n node.Name) (lost holding) {
-	for _, h := range m.lostByMove(a, n) {
-		if ends := m.waitEndsIf(paused, h, n); ends == never || ends > m.now {
+// mayLack is like lostByMove, but also counts the data at which node n has not looked yet, unless the app was last there.
+func (m *Machine) mayLack(a *app, n node.Name) []holding {
+	lacked, last := m.lostByMove(a, n), a.lastNode()
+	for _, b := range m.groupOrSelf(a) {
+		if m.dataOn(b, n).State == appdata.Pending && last != "" && last != n {
+			lacked = append(lacked, holding{b, last})
+		}
+	}
+	return lacked
+}
+
+// lostInTheEnd returns data that node n would give up sooner or later, unless a holder returns. Otherwise the result is empty.
+func (m *Machine) lostInTheEnd(paused bool, a *app, n node.Name) (lost holding) {
+	for _, h := range m.mayLack(a, n) {
+		fate := m.fateOf(h)
+		if fate == appdata.Present && m.reportOf(h.app, h.holder).phase == "" { // its lease may be about to end
+			fate = appdata.Lost
+		}
+		if m.patience(paused, h, n).Wait(fate) == appdata.Forever {
 			return holding{}
 		}
 		if !m.isDrainedWithLoss(h.holder) { // otherwise an operator has agreed already

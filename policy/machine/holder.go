@@ -173,10 +173,6 @@ func (m *Machine) leavesNoFinalStamp(h holding) bool {
 	return r.State == appdata.Fit && r.Holder == ""
 }
 
-func (m *Machine) waitEnds(h holding, n node.Name) Instant {
-	return m.waitEndsIf(m.pauseOf(m.placer(h.app)) != nil, h, n)
-}
-
 // leavesByDrain reports whether only a drain would bring the app to node n. The drained node need not be the holder:
 // a job has no data of its own on its owner until it has run there.
 func (m *Machine) leavesByDrain(paused bool, h holding, n node.Name) bool {
@@ -192,7 +188,7 @@ func (m *Machine) leavesByDrain(paused bool, h holding, n node.Name) bool {
 	return paused || forcedOut || m.liveOwner(head) == home
 }
 
-func (m *Machine) waitEndsIf(paused bool, h holding, n node.Name) Instant {
+func (m *Machine) patience(paused bool, h holding, n node.Name) appdata.Patience {
 	head := m.placer(h.app)
 	p := appdata.Patience{Timeout: appdata.Forever, Commanded: head.isStopped() || head.startedAgain()}
 	if m.leavesByDrain(paused, h, n) {
@@ -202,7 +198,12 @@ func (m *Machine) waitEndsIf(paused bool, h holding, n node.Name) Instant {
 	if head.Spec.Timeout != policy.Infinite {
 		p.Timeout = head.timeout()
 	}
-	wait := p.Wait(m.fateOf(h))
+	return p
+}
+
+func (m *Machine) waitEnds(h holding, n node.Name) Instant {
+	paused := m.pauseOf(m.placer(h.app)) != nil
+	wait := m.patience(paused, h, n).Wait(m.fateOf(h))
 	if wait == appdata.Forever {
 		return never
 	}

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 )
@@ -77,10 +78,10 @@ func TestAResumeThatLosesNothingDoesNotAsk(t *testing.T) {
 		k.order("n2", resumeOf("myapp"), "--lose-data")
 		k.want("", 0, 0)
 	})
-	t.Run("the app still waits for its holder", func(t *testing.T) {
-		k := lostInAPause(t, "", func(k *keptCluster) { k.apps[0].Spec.Timeout = policy.Timeout(time.Minute) })
+	t.Run("the app waits for its holder without a limit", func(t *testing.T) {
+		k := lostInAPause(t, "", func(k *keptCluster) { k.database = true })
 		k.order("n2", resumeOf(""), "ok")
-		k.run(10 * time.Second)
+		k.run(10 * time.Minute)
 		k.want("", 0, 0)
 	})
 	t.Run("the copies are complete", func(t *testing.T) {
@@ -119,6 +120,118 @@ func TestAnUndrainAsksBeforeItLosesData(t *testing.T) {
 	k.run(5 * time.Second)
 	k.want("n2", 1, 1)
 	k.order("n3", undrain("n3"), "ok")
+}
+
+func withoutVoters(k *keptCluster) { k.voters = 0 }
+
+// lostBehindDrains drains both standbys, and loses the holder.
+func lostBehindDrains(t *testing.T) *keptCluster {
+	k := keptOnN1(t, withoutVoters)
+	k.order("n2", drain("n2"), "ok")
+	k.order("n2", drain("n3"), "ok")
+	k.node("n1").kill()
+	k.run(10 * time.Minute)
+	return k
+}
+
+// restart brings a node back, which begins its wait for the holder anew. Unless it looks, it knows nothing of its data.
+func (k *keptCluster) restart(name string, looks bool) {
+	k.node(name).kill()
+	k.run(time.Second)
+	if looks {
+		k.on(name).bootAndLook()
+	} else {
+		k.node(name).boot()
+	}
+	k.run(20 * time.Second)
+}
+
+func (k *keptCluster) wantAsked(at string, cmd machine.Command) {
+	k.t.Helper()
+	k.order(at, cmd, "--lose-data")
+	k.run(10 * time.Minute)
+	k.want("", 0, 0)
+}
+
+func TestConsentDoesNotDependOnTheWait(t *testing.T) {
+	t.Run("resume at a restarted node", func(t *testing.T) {
+		k := lostInAPause(t, "")
+		k.run(10 * time.Minute)
+		k.restart("n3", true)
+		k.wantAsked("n3", resumeOf(""))
+	})
+	t.Run("undrain at a restarted node", func(t *testing.T) {
+		k := lostBehindDrains(t)
+		k.restart("n3", true)
+		k.wantAsked("n3", undrain("n2"))
+	})
+	t.Run("the flag does not end the wait", func(t *testing.T) {
+		k := lostInAPause(t, "", func(k *keptCluster) { k.apps[0].Spec.Timeout = policy.Timeout(time.Minute) })
+		k.order("n2", resumeOf(""), "--lose-data")
+		k.order("n2", withLoss(resumeOf("")), "ok")
+		k.run(10 * time.Second)
+		k.want("", 0, 0)
+		k.run(time.Minute)
+		k.want("n2", 1, 1)
+	})
+}
+
+func TestAResumeAsksWhileTheLeaseOfASilentHolderLives(t *testing.T) {
+	k := keptOnN1(t)
+	k.order("n2", pauseFor("", time.Hour), "ok")
+	k.node("n1").kill()
+	k.run(time.Second)
+	k.wantAsked("n2", resumeOf(""))
+}
+
+func TestANodeThatHasNotLookedMayLackData(t *testing.T) {
+	for name, unchecked := range map[string][]string{"one standby": {"n3"}, "all standbys": {"n2", "n3"}} {
+		t.Run(name, func(t *testing.T) {
+			k := lostInAPause(t, "", withoutVoters)
+			k.run(10 * time.Minute)
+			for _, n := range unchecked {
+				k.restart(n, false)
+			}
+			k.wantAsked("n2", resumeOf(""))
+		})
+	}
+	t.Run("the drained node", func(t *testing.T) {
+		k := lostBehindDrains(t)
+		k.restart("n3", false)
+		k.wantAsked("n2", undrain("n3"))
+	})
+}
+
+func TestAnUndrainThatCausesNoLossDoesNotAsk(t *testing.T) {
+	t.Run("the app runs", func(t *testing.T) {
+		k := keptOnN1(t)
+		k.order("n2", drain("n2"), "ok")
+		k.order("n2", drain("n3"), "ok")
+		k.order("n2", undrain("n2"), "ok")
+		k.want("n1", 0, 0)
+	})
+	t.Run("another node will start the app on its copy", func(t *testing.T) {
+		k := keptOnN1(t, func(k *keptCluster) { k.apps[0].Spec.Timeout = policy.Timeout(time.Minute) })
+		k.order("n2", drain("n3"), "ok")
+		k.node("n1").kill()
+		k.run(10 * time.Second)
+		k.order("n2", undrain("n3"), "ok")
+		k.run(time.Minute)
+		k.want("n2", 1, 1)
+	})
+	t.Run("the holder has rebooted", func(t *testing.T) {
+		k := lostBehindDrains(t)
+		cmd := drain("n1")
+		cmd.Force = true
+		k.order("n2", cmd, "ok")
+		k.restart("n1", false)
+		k.order("n2", undrain("n1"), "ok")
+		k.order("n2", undrain("n2"), "ok")
+		k.on("n1").told = appdata.Report{} // the new process has been told nothing
+		k.on("n1").look()
+		k.run(10 * time.Second)
+		k.want("n1", 1, 0)
+	})
 }
 
 // The job has failed over to n2, but has not run there. So n1 is still its holder.

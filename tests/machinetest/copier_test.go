@@ -158,6 +158,10 @@ func (c *copier) offer() ([]appdata.Entry, error) {
 
 func (c *copier) begin(source appdata.Source) {
 	c.schedule.Begin(time.Duration(c.kept.now), source)
+	if c.standby().IsOvertaken(source) {
+		c.end(appdata.ErrOvertaken)
+		return
+	}
 	from := c.kept.copiers[source.Holder]
 	if from == nil {
 		c.end(nil)

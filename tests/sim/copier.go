@@ -68,9 +68,14 @@ func (w *World) standby(a *simNode, d *dataset, own appdata.Report) appdata.Stan
 	return appdata.Standby{Steering: st.steering, Record: st.watched, Own: own, Every: d.every, InUse: w.isInUse(a, d)}
 }
 
+// see is the look of a copy at its directory.
+func (d *dataset) see(a *simNode) []appdata.Found {
+	return []appdata.Found{appdata.ForCopy(a.stampers[d.app].watched, d.found(a)[0])}
+}
+
 // standbyNow has a new look at the directory.
 func (w *World) standbyNow(a *simNode, d *dataset) appdata.Standby {
-	return w.standby(a, d, appdata.Judge(a.stampers[d.app].watched, a.name, d.found(a)))
+	return w.standby(a, d, appdata.Judge(a.stampers[d.app].watched, a.name, d.see(a)))
 }
 
 func (w *World) keepCopying(a *simNode, d *dataset) {
@@ -105,7 +110,7 @@ func (w *World) beginCopy(a *simNode, d *dataset, source appdata.Source) {
 	if source.Round.ID != 0 && w.reachesStore(a) {
 		st.watched = d.record
 	}
-	if w.standbyNow(a, d).Source().Holder != source.Holder {
+	if w.standbyNow(a, d).IsOvertaken(source) {
 		w.endCopy(a, d, appdata.ErrOvertaken)
 		return
 	}
@@ -116,7 +121,7 @@ func (w *World) beginCopy(a *simNode, d *dataset, source appdata.Source) {
 	t := &transfer{from: from, stamper: from.stampers[d.app], source: source, content: d.dirs[from.index].content, torn: d.isWritten()}
 	var err error
 	if t.offered, err = w.offer(a, d, t); err == nil {
-		_, err = appdata.Replace(st.watched, a.name, d.found(a), t.offered)
+		_, err = appdata.Replace(st.watched, a.name, d.see(a), t.offered)
 	}
 	if err != nil {
 		w.endCopy(a, d, w.standbyNow(a, d).Outcome(source, err))
@@ -156,7 +161,7 @@ func (w *World) offer(to *simNode, d *dataset, t *transfer) ([]appdata.Entry, er
 		t.stamper.watched = d.record
 	}
 	moment := appdata.Moment{Node: a.name, Now: w.date(), Unstamped: stampEvery, InUse: w.isInUse(a, d)}
-	return appdata.Offer(t.stamper.watched, moment, d.found(a))
+	return appdata.Offer(t.stamper.watched, moment, d.see(a))
 }
 
 func (w *World) commitCopy(a *simNode, d *dataset, t *transfer) error {
@@ -171,8 +176,8 @@ func (w *World) commitCopy(a *simNode, d *dataset, t *transfer) error {
 	if err != nil {
 		return err
 	}
-	replaced, err := appdata.Replace(a.stampers[d.app].watched, a.name, d.found(a), confirmed)
-	if err != nil {
+	replaced, err := appdata.Replace(a.stampers[d.app].watched, a.name, d.see(a), confirmed)
+	if err != nil || replaced[0].Needless {
 		return err
 	}
 	theirs := d.dirs[t.from.index]

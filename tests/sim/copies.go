@@ -116,7 +116,7 @@ func (w *World) makeDatasets() {
 
 func (d *dataset) found(a *simNode) []appdata.Found {
 	dir := d.dirs[a.index]
-	return []appdata.Found{{Name: dirName, MaxLag: stampMaxLag, Stamp: dir.stamp, Empty: dir.wiped, Original: d.shared, Kept: d.isKept()}}
+	return []appdata.Found{{Name: dirName, MaxLag: stampMaxLag, Stamp: dir.stamp, Empty: dir.wiped, Original: d.shared, Remote: d.shared, Kept: d.isKept()}}
 }
 
 func (w *World) date() policy.Time { return policy.TimeOf(realBegin.Add(w.now)) }

@@ -19,6 +19,14 @@ type Moment struct {
 	InUse     bool          // the app or its group may write now
 }
 
+// ForCopy returns a directory as both ends of a copy see it. A clone of the holder's disk has the original
+// file too, but its stamp stays behind the record. On a network file system, only a cache is behind.
+func ForCopy(r Record, f Found) Found {
+	isClone := !f.Remote && f.Stamp.Age < r.Dirs[f.Name].Age
+	f.Original = f.Original && !isClone
+	return f
+}
+
 // Offer returns a stamp of this moment for each directory, or why no standby may copy them.
 func Offer(r Record, m Moment, found []Found) (offered []Entry, _ error) {
 	r, found = AsSeen(r, found)
@@ -66,8 +74,9 @@ var ErrShared = errors.New("is shared with the owner or on a network file system
 
 // Replacement says which copy goes into a directory of a standby.
 type Replacement struct {
-	Dir    int  // the index of the Found
-	Unique bool // it may have writes that the copy lacks
+	Dir      int  // the index of the Found
+	Unique   bool // it may have writes that the copy lacks
+	Needless bool // both ends are blank, and no stamp would tell whether they are the same directory
 
 	OwnStamp bool        // this node has written the stamp as the owner, so the files that are no newer have reached the next one
 	Until    policy.Time // not 0: that holds only up to this time, because the next owner has begun on an earlier stamp
@@ -101,6 +110,7 @@ func Replace(r Record, self node.Name, found []Found, offered []Entry) ([]Replac
 			return nil, fmt.Errorf("%s is not known to have the latest data", e.Node)
 		}
 		next := Replacement{Dir: i, Unique: !r.isIn(self, f, e.Stamp), OwnStamp: f.Stamp.Node == self}
+		next.Needless = e.Empty && onDisk[i].IsBlank() && !f.Missing
 		if base, ok := r.base(f.Stamp); ok && next.OwnStamp && base.Age < onDisk[i].Stamp.Age {
 			next.Until = base.Time.Add(time.Millisecond) // it is rounded down
 		}

@@ -146,3 +146,49 @@ func TestAStartOnAnAncestorMakesLaterDataUnique(t *testing.T) {
 		t.Errorf("%s, %+v, %v", state, got, err)
 	}
 }
+
+func TestOnlyABlankDirectoryThatExistsNeedsNoBlankCopy(t *testing.T) {
+	for name, c := range map[string]struct{ offersBlank, empty, missing, want bool }{
+		"both are blank":          {true, true, false, true},
+		"the standby has none":    {true, true, true, false},
+		"the standby has files":   {true, false, false, false},
+		"the holder has its data": {false, true, false, false},
+	} {
+		e := Entry{Stamp: ofN1(10, 0, 0), Empty: c.offersBlank}
+		found := []Found{{Name: "/d", Kept: true, Empty: c.empty, Missing: c.missing}}
+		got, err := Replace(Record{Dirs: map[string]Entry{"/d": e}}, "n2@h", found, []Entry{e})
+		if err != nil || got[0].Needless != c.want {
+			t.Errorf("%s: %+v, %v", name, got, err)
+		}
+	}
+}
+
+func TestACloneOfTheHoldersDiskIsNotShared(t *testing.T) {
+	for name, c := range map[string]struct {
+		age          policy.Duration
+		remote, want bool
+	}{
+		"a clone":            {5, false, false},
+		"the same directory": {10, false, true},
+		"a cache of NFS":     {5, true, true},
+	} {
+		f := Found{Name: "/d", Stamp: ofN1(c.age, 0, 0), Original: true, Remote: c.remote}
+		if got := IsShared("n2@h", ForCopy(recordWith(ofN1(10, 0, 0)), f)); got != c.want {
+			t.Errorf("%s: shared is %t", name, got)
+		}
+	}
+}
+
+func TestWhatOvertakesACopy(t *testing.T) {
+	s := Standby{Steering: Steering{Reachable: []node.Name{"n1@h", "n2@h"}}, Record: recordWith(ofN1(10, 0, 0)), Own: Report{Holder: "n1@h"}}
+	began, moved, silent, started := s.Source(), s, s, s
+	moved.Own.Holder, silent.Reachable, started.InUse = "n2@h", nil, true
+	if s.IsOvertaken(began) {
+		t.Error("nothing has changed, but the copy is overtaken")
+	}
+	for name, now := range map[string]Standby{"a move": moved, "a silent holder": silent, "a start here": started} {
+		if !now.IsOvertaken(began) {
+			t.Errorf("%s does not overtake the copy", name)
+		}
+	}
+}

@@ -23,10 +23,12 @@ type Found struct {
 
 	Stamp      Stamp
 	Empty      bool   // it is missing, or has nothing but stamps
+	Missing    bool   // it does not exist
 	Unreadable string // why Stamp and Empty are unknown
 	Unwritable string // why it could get no stamp
 	OutOfSight bool   // it is Unreadable, but probably intact, like a volume while Docker restarts
 	Original   bool   // Stamp is the file that its node has written, and no copy of it
+	Remote     bool   // it is Original, and on a network file system. Only ForCopy needs that
 
 	Copied policy.Time // when a stamp of version 0.4.0 came into the directory, by the clock of this node; 0: it is a later one
 }

@@ -60,13 +60,16 @@ func (s Standby) Source() Source {
 // ErrOvertaken ends an attempt without a result.
 var ErrOvertaken = errors.New("the data has another holder")
 
+// IsOvertaken reports whether the node would no longer copy from the holder with which an attempt has begun.
+func (s Standby) IsOvertaken(began Source) bool { return s.Source().Holder != began.Holder }
+
 // Outcome returns the result of an attempt that has just ended. The slower standby of a move sees the app
 // start elsewhere, which is no failure.
 func (s Standby) Outcome(began Source, failure error) error {
 	switch now := s.Source(); {
 	case failure == nil && !began.Round.Last:
 		return nil
-	case now.Since != began.Since, now.Holder != began.Holder:
+	case now.Since != began.Since, s.IsOvertaken(began):
 		return ErrOvertaken
 	case failure != nil || s.Own.State == Fit && !s.Own.Incomplete:
 		return failure

@@ -66,7 +66,9 @@ func (c *Copier) present() Data {
 func (c *Copier) wake() { async.Offer(c.changed, struct{}{}) }
 
 func (c *Copier) standby(r appdata.Record, own appdata.Report) appdata.Standby {
-	return appdata.Standby{Steering: *c.steering.Load(), Record: r, Own: own, Every: c.present().Every}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return appdata.Standby{Steering: *c.steering.Load(), Record: r, Own: own, Every: c.data.Every, InUse: c.holds > 0}
 }
 
 // copyIfDue begins a copy if one is due, and returns how long to wait for the next one. The report is that of the last Look.
@@ -77,7 +79,7 @@ func (c *Copier) copyIfDue(r appdata.Record, own appdata.Report) time.Duration {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	standby.InUse = c.holds > 0
+	standby.InUse = c.holds > 0 // a start may have come since
 	source, now := standby.Source(), c.node.now()
 	if c.attempt != nil {
 		if c.schedule.IsOutdated(source) {

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -56,5 +57,30 @@ func TestALongProblemKeepsItsWayOut(t *testing.T) {
 	got := appdata.Shorten("/srv/web: " + strings.Repeat("ü", 500) + wayOut)
 	if len(got) > 400 || !utf8.ValidString(got) || !strings.HasPrefix(got, "/srv/web: ") || !strings.HasSuffix(got, wayOut) {
 		t.Errorf("got %d bytes: %s", len(got), got)
+	}
+}
+
+func TestTheRulesLearnOfAStartHere(t *testing.T) {
+	c := newHolder(t).Copier
+	inUse := func() bool { return c.standby(appdata.Record{}, appdata.Report{}).InUse }
+	release, err := c.Hold(t.Context(), "web")
+	must(t, err)
+	during := inUse()
+	release()
+	if !during || inUse() {
+		t.Errorf("in use during the start: %t, and after the end: %t", during, inUse())
+	}
+}
+
+func TestOnlyALastCopyNeedsALookAfterItsCommit(t *testing.T) {
+	a := &attempt{Copier: newHolder(t).Copier}
+	away := errors.New("the store is away")
+	a.node.Stamps.Open = func() (Store, error) { return nil, away }
+	if err := a.outcome(t.Context(), nil); err != nil {
+		t.Errorf("a committed copy has failed: %v", err)
+	}
+	a.source.Round = appdata.Round{ID: 1, Last: true}
+	if err := a.outcome(t.Context(), nil); !errors.Is(err, away) {
+		t.Errorf("a last copy without a look: %v", err)
 	}
 }

@@ -35,11 +35,9 @@ func (st *Stamper) See(ctx context.Context, app policy.App, dirs []Dir) (Sight, 
 	s := Sight{Record: stored.Record}
 	for _, d := range dirs {
 		o := d.open(ctx, app)
-		if o.Original && !o.isRemote() && o.Stamp.Age < stored.Dirs[d.Name].Age { // a clone of the holder's disk
-			o.Original = false
-		}
+		o.Remote = o.Original && o.isRemote()
 		o.close()
-		s.Found = append(s.Found, o.Found)
+		s.Found = append(s.Found, appdata.ForCopy(s.Record, o.Found))
 		s.Places = append(s.Places, Place{o.path, o.info})
 	}
 	return s, nil

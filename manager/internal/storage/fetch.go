@@ -69,7 +69,7 @@ func (a *attempt) try(ctx context.Context) error {
 	switch {
 	case err != nil:
 		return err
-	case a.standby(own.Record, report).Source().Holder != a.source.Holder:
+	case a.standby(own.Record, report).IsOvertaken(a.source):
 		return appdata.ErrOvertaken
 	case a.source.Holder == "":
 		return nil
@@ -80,8 +80,15 @@ func (a *attempt) try(ctx context.Context) error {
 	if err := a.makeVolumes(ctx, own); err != nil {
 		return err
 	}
-	failure := a.copy(ctx)
-	if own, report, err = a.see(ctx); err != nil {
+	return a.outcome(ctx, a.copy(ctx))
+}
+
+func (a *attempt) outcome(ctx context.Context, failure error) error {
+	if failure == nil && !a.source.Round.Last { // the copy is committed, whatever another look would find
+		return nil
+	}
+	own, report, err := a.see(ctx)
+	if err != nil {
 		return err
 	}
 	return a.standby(own.Record, report).Outcome(a.source, failure)
@@ -160,8 +167,7 @@ func (a *attempt) choose(ctx context.Context, o offer) (wanted choice, targets [
 	}
 	for i, r := range replacements {
 		place := own.Places[r.Dir]
-		bothBlank := o.Stamps[i].Empty && own.Found[r.Dir].IsBlank() && place.Info != nil // no stamp would tell that they are the same directory
-		if bothBlank || slices.Contains(o.Missing, i) {
+		if r.Needless || slices.Contains(o.Missing, i) {
 			continue
 		}
 		if place.Path == "" {

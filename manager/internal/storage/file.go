@@ -58,7 +58,7 @@ func (d Dir) open(ctx context.Context, app policy.App) *opened {
 	}
 	o.path = path
 	if o.info, err = os.Stat(path); errors.Is(err, fs.ErrNotExist) {
-		o.Empty, o.device = true, deviceAbove(path)
+		o.Empty, o.Missing, o.device = true, true, deviceAbove(path)
 	} else if err == nil && !o.info.IsDir() {
 		o.Unreadable = syscall.ENOTDIR.Error()
 	} else if err == nil {

@@ -1,7 +1,7 @@
 // Package procinfo knows the processes of this machine, from /proc. No other package parses a file there.
 // A process may end at any moment, so a function without an error finds nothing if it can't read its file.
 //
-// The library procfs reads the mappings and the cgroups. It does not serve for the tables of mounts and sockets:
+// The library procfs reads the cgroups. It does not serve for the tables of mappings, mounts and sockets:
 // one odd line would cost the whole table, and any user can make such a line.
 package procinfo
 

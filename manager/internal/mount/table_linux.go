@@ -129,7 +129,7 @@ func (p process) uses(mounts []entry) bool {
 	delete(ids, -1)
 	devices := map[uint64]bool{}
 	for _, m := range procinfo.Mappings(int(p)) {
-		devices[m.Dev] = true
+		devices[m.Device] = true
 	}
 	for _, e := range mounts {
 		if ids[e.id] || e.device != 0 && devices[e.device] {

@@ -10,6 +10,6 @@ import (
 // The kernel maps a page again when the process uses it. A failure only costs memory.
 func ReleaseProgramPages() {
 	for _, m := range procinfo.UnchangedProgram() {
-		_, _, _ = unix.Syscall(unix.SYS_MADVISE, m.StartAddr, m.EndAddr-m.StartAddr, unix.MADV_DONTNEED)
+		_, _, _ = unix.Syscall(unix.SYS_MADVISE, m.Begin, m.End-m.Begin, unix.MADV_DONTNEED)
 	}
 }

@@ -91,8 +91,8 @@ func LockMemory() {
 	}
 	forking.Unlock()
 	for _, m := range procinfo.Mappings(procinfo.Self) {
-		if memoryLocked.Load() && m.Perms.Read && strings.HasPrefix(m.Pathname, "/") {
-			_, _, _ = unix.Syscall(unix.SYS_MLOCK, m.StartAddr, m.EndAddr-m.StartAddr, 0) // reads the file
+		if memoryLocked.Load() && strings.HasPrefix(m.Access, "r") && strings.HasPrefix(m.Path, "/") {
+			_, _, _ = unix.Syscall(unix.SYS_MLOCK, m.Begin, m.End-m.Begin, 0) // reads the file
 		}
 	}
 }

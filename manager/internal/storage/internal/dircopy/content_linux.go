@@ -51,10 +51,8 @@ func findMappings() mappings {
 	m := mappings{at: time.Now(), inodes: map[int64]bool{}}
 	pids, _ := procinfo.All() // without /proc, rsync fails
 	for _, pid := range pids {
-		for _, part := range procinfo.Mappings(pid) { // it may have ended, or be another user's
-			if part.Perms.Write && part.Perms.Shared {
-				m.inodes[int64(part.Inode)] = true
-			}
+		for _, inode := range procinfo.WritableInodes(pid) { // it may have ended, or be another user's
+			m.inodes[int64(inode)] = true
 		}
 	}
 	return m

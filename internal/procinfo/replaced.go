@@ -2,7 +2,6 @@ package procinfo
 
 import (
 	"cmp"
-	"fmt"
 	"os"
 	"path"
 	"strings"
@@ -10,8 +9,8 @@ import (
 
 // This file finds processes whose program has been replaced on disk. Without Linux's /proc it finds nothing.
 
-// processesMax limits the work for an app with many workers. They mostly have the same program.
-const processesMax = 16
+// ProcessesMax limits the work for an app with many workers. They mostly have the same program.
+const ProcessesMax = 16
 
 // ProgramWatcher remembers the files that some processes had when it first saw them. The zero value is ready.
 type ProgramWatcher struct{ known map[int]process }
@@ -29,7 +28,7 @@ type file struct {
 // Look returns the path of a replaced program or script of these processes, or "". It blocks if a disk hangs.
 func (w *ProgramWatcher) Look(pids []int) (found string) {
 	known := map[int]process{}
-	for _, pid := range pids[:min(len(pids), processesMax)] {
+	for _, pid := range pids[:min(len(pids), ProcessesMax)] {
 		dir := procFile(pid, "")
 		image, err := os.Stat(dir + "exe")
 		if err != nil {
@@ -81,13 +80,4 @@ func isScript(name string) bool {
 	var head [2]byte
 	_, _ = f.ReadAt(head[:], 0)
 	return string(head[:]) == "#!"
-}
-
-// Family returns a process and its first descendants.
-func Family(pid int) []int {
-	all := []int{pid}
-	for i := 0; i < len(all) && len(all) < processesMax; i++ {
-		all = append(all, PIDsIn(fmt.Sprintf("/proc/%d/task/%[1]d/children", all[i]))...)
-	}
-	return all
 }

@@ -40,11 +40,11 @@ func TestLook(t *testing.T) {
 			_, err = out.Read([]byte{0})
 			check(err)
 			var w ProgramWatcher
-			if got := w.Look(Family(cmd.Process.Pid)); got != "" {
+			if got := w.Look(Descendants(cmd.Process.Pid, ProcessesMax)); got != "" {
 				t.Fatalf("before the change: %q", got)
 			}
 			check(shell(c.change).Run())
-			if got := strings.TrimPrefix(w.Look(Family(cmd.Process.Pid)), dir+"/"); got != c.want {
+			if got := strings.TrimPrefix(w.Look(Descendants(cmd.Process.Pid, ProcessesMax)), dir+"/"); got != c.want {
 				t.Errorf("got %q, want %q", got, c.want)
 			}
 		})

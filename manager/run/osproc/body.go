@@ -99,10 +99,12 @@ func (programBody) start(i *run.Instance, c *child, call execCall, detach func()
 // keep takes the unit from the settings alone.
 func (programBody) keep(ctx context.Context, k UnitKeeper) { k.Keep(ctx) }
 
-func (programBody) mayRun() bool                     { return false }
-func (programBody) allowsShortcuts() bool            { return true }
-func (programBody) sealed() samehost.Unit            { return "" }
-func (programBody) processes(c *child) []int         { return procinfo.Family(c.group.PGID) }
+func (programBody) mayRun() bool          { return false }
+func (programBody) allowsShortcuts() bool { return true }
+func (programBody) sealed() samehost.Unit { return "" }
+func (programBody) processes(c *child) []int {
+	return procinfo.Descendants(c.group.PGID, procinfo.ProcessesMax)
+}
 func (programBody) leftProcesses(c *child) bool      { return c.leftProcesses() }
 func (programBody) stillStops(c *child) bool         { return c.groupAlive() }
 func (programBody) stopError(*os.ProcessState) error { return nil }

@@ -60,20 +60,18 @@ func CoverOf(path string) (Cover, error) {
 		return c, err
 	}
 	c.Open = v.mode&0o005 != 0
-	c.Parents, err = closedFrom(filepath.Dir(real))
+	c.Parents, err = describeFrom(filepath.Dir(real))
 	return c, err
 }
 
-// closedFrom returns the closed ones among a directory and its parents. That directory has the height 1.
-func closedFrom(path string) (all []Parent, _ error) {
+// describeFrom describes a directory and its parents. That directory has the height 1.
+func describeFrom(path string) (all []Parent, _ error) {
 	for height := 1; path != filepath.Dir(path); height++ {
 		info, err := os.Stat(path)
 		if err != nil {
 			return nil, err
 		}
-		if info.Mode()&0o005 != 0o005 {
-			all = append(all, describeParent(path, height, info))
-		}
+		all = append(all, describeParent(path, height, info))
 		path = filepath.Dir(path)
 	}
 	return all, nil

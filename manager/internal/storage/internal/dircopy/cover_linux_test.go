@@ -24,14 +24,14 @@ func (p *pair) moveTo(source, target string) {
 
 func TestAMissingParentIsAsClosedAsOnTheHolder(t *testing.T) {
 	withOwnMounts(t, func(p *pair) {
-		p.sh(`mount -t tmpfs -o mode=755 tmpfs /mnt; mkdir -p /mnt/a/home/open/data; cd /mnt/a/home; echo 1 >open/data/f; chown 1:2 .`)
+		p.sh(`mount -t tmpfs -o mode=755 tmpfs /mnt; mkdir -p /mnt/a/home/open/data; cd /mnt/a/home; echo 1 >open/data/f; chown 1:2 . open`)
 		p.must(unix.Setxattr("/mnt/a/home", accessACL, bytes.Replace(acl(5001, 5002), []byte{2, 0, 4, 0}, []byte{2, 0, 5, 0}, 1), 0)) // 5001 may enter
 		p.moveTo("/mnt/a/home/open/data", "/mnt/b/home/open/data")
 		p.copyExactly()
 		if isReadBy(4711, p.target+"/f") || !isReadBy(5001, p.target+"/f") {
 			t.Error("the wrong users can read the copy")
 		}
-		if got := p.sh(`cd /mnt/b; stat -c %u:%g:%a . home home/open | xargs; ls -A`); got != "0:0:755 1:2:750 0:0:755\nhome" {
+		if got := p.sh(`cd /mnt/b; stat -c %u:%g:%a . home home/open | xargs; ls -A`); got != "0:0:755 1:2:750 1:2:755\nhome" {
 			t.Errorf("got %q", got)
 		}
 

@@ -36,7 +36,7 @@ type Source struct {
 // It travels as JSON. The zero value makes public ones.
 type Cover struct {
 	Open        bool     `json:"open,omitempty"`         // the directory itself lets other users in
-	Parents     []Parent `json:"parents,omitempty"`      // those that don't, beginning with the nearest
+	Parents     []Parent `json:"parents,omitempty"`      // beginning with the nearest
 	SystemdLink string   `json:"systemd_link,omitempty"` // the link on the way that systemd has made for DynamicUser=
 }
 

@@ -1,6 +1,6 @@
 package dircopy
 
-// How does a standby make the missing parents of its copy? Each is as closed as its namesake on the holder.
+// How does a standby make the missing parents of its copy? Each gets the owner and the rights of its namesake on the holder.
 
 import (
 	"crypto/rand"
@@ -79,7 +79,7 @@ func (b *builder) checkHidden(in dir) error {
 	if err != nil {
 		return err
 	}
-	own, err := closedFrom(path)
+	own, err := describeFrom(path)
 	if err != nil || slices.ContainsFunc(own, Parent.hides) {
 		return err
 	}

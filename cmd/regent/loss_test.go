@@ -344,3 +344,52 @@ func TestAGroupUndoesAllStartsOrNone(t *testing.T) {
 		s.runs("web", "n2@h")
 	})
 }
+
+func TestARefusalNamesEveryAppThatWouldLoseWrites(t *testing.T) {
+	for end, orders := range map[string][]string{"resume": {"pause"}, "undrain n2@h": {"drain n2@h", "drain n3@h"}} {
+		t.Run(end, func(t *testing.T) {
+			tellOfCopies(t, "}, db: {nodes: [n1@h, n2@h, n3@h], data: 'DIR/db', max_lag: 1m", func(s *copies) {
+				s.fill("n1@h/db")
+				s.fill("n1@h/web")
+				for _, n := range []string{"n1@h", "n2@h", "n3@h"} {
+					s.changes = append(s.changes, s.dir(n)+"'", s.dir(n)+"/web'")
+				}
+				s.boot("n1@h", "n2@h", "n3@h")
+				s.does("start db", 0, "n1@h")
+				s.copy("n1@h", "n2@h", "n3@h")
+				for _, order := range orders {
+					s.does(order, 0)
+				}
+				s.lose("n1@h")
+				out := s.does(end, 1, "regent "+end+" --lose-data")
+				if !strings.Contains(out, "on n1@h: web, db.") && !strings.Contains(out, "on n1@h: db, web.") {
+					t.Errorf("an app is missing: %s", out)
+				}
+			})
+		})
+	}
+}
+
+func TestAPlainFileAsDataInTheFirstConfiguration(t *testing.T) {
+	tellOfCopies(t, "", func(s *copies) {
+		const wayOut = "Put the file into a directory of the app alone"
+		all := []string{"n1@h", "n2@h", "n3@h"}
+		for _, n := range all {
+			s.fill(n)
+			s.changes = append(s.changes, s.dir(n)+"'", s.dir(n)+"/rows'")
+		}
+		s.boot(all...)
+		s.does("apply --dry-run", 1, wayOut)
+		if why := s.does("why web", 0, wayOut); strings.Contains(why, "regent accept") {
+			t.Errorf("accept can't help:\n%s", why)
+		}
+		s.does("accept web --on n1@h --yes", 1, wayOut)
+		for _, n := range all {
+			file := s.dir(n) + ".yaml"
+			s.check(os.WriteFile(file, []byte(strings.Replace(s.read(file), "/rows'", "'", 1)), 0o600))
+		}
+		s.does("reload --all --yes", 0) // apply refuses, because each node of this story has another path
+		time.Sleep(10 * time.Second)
+		s.runs("web", "n1@h")
+	})
+}

@@ -37,7 +37,7 @@ type Change struct {
 	Effect Effect `json:"effect"`
 	Advice string `json:"advice,omitempty"` // why the change is not applied, and what to do
 	Also   string `json:"also,omitempty"`   // the apps of its group that restart with the app
-	Detail string `json:"detail,omitempty"` // the values; may contain secrets, and must not leave the machine
+	Detail string `json:"detail,omitempty"` // the values, or for Unusable a cause that Advice lacks; may contain secrets, and must not leave the machine
 }
 
 var secretKeys = regexp.MustCompile(`^cookies$|^nats$|env$|\.(args|command|cleanup|ready|health|eligible)\b`)
@@ -126,7 +126,10 @@ func (node Running) plan(files *Config, keepCleanups bool) Reload {
 		changes := node.compareApp(old, wanted)
 		if held := node.hold(old, wanted, keepCleanups); len(changes) > 0 && held.Effect != "" {
 			for i, c := range changes {
-				changes[i].Effect, changes[i].Advice, changes[i].Detail = held.Effect, held.Advice, cmp.Or(held.Detail, c.Detail)
+				changes[i].Effect, changes[i].Advice, changes[i].Detail = held.Effect, held.Advice, held.Detail
+				if held.Effect != Unusable { // there, Detail is read as the cause, and is logged
+					changes[i].Detail = c.Detail
+				}
 			}
 			wanted = old
 		} else if slices.ContainsFunc(changes, func(c Change) bool { return needsRestart(c.Key) }) {

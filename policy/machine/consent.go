@@ -2,6 +2,7 @@ package machine
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/regent/regent/internal/policy/appdata"
@@ -22,6 +23,7 @@ func (m *Machine) refuseResume(c *call) *Refusal {
 	if c.LoseData {
 		return nil
 	}
+	var losses []dataLoss
 	for _, a := range m.apps {
 		if !m.awaitsStartSomewhere(a) || !m.endsLastPause(c, a) {
 			continue
@@ -31,12 +33,13 @@ func (m *Machine) refuseResume(c *call) *Refusal {
 			continue // such a node goes first: see hasBetterStandby
 		}
 		for _, n := range able {
-			if h := m.lostInTheEnd(false, a, n); h.app != nil {
-				return m.refuseToRelease(h, n, status.ResumeCommand(&c.order))
+			if lost := m.lostInTheEnd(false, a, n); len(lost) > 0 {
+				losses = append(losses, lost...)
+				break
 			}
 		}
 	}
-	return nil
+	return m.refuseToRelease(losses, status.ResumeCommand(&c.order))
 }
 
 // refuseUndrain refuses to end a drain if an app would then start on the node's incomplete copy.
@@ -45,6 +48,7 @@ func (m *Machine) refuseUndrain(c *call) *Refusal {
 	if c.LoseData || !m.isDrained(n) {
 		return nil
 	}
+	var losses []dataLoss
 	for _, a := range m.apps {
 		if !m.awaitsStartSomewhere(a) || !m.mayTakeAfterDrain(a, n) {
 			continue
@@ -52,14 +56,42 @@ func (m *Machine) refuseUndrain(c *call) *Refusal {
 		if slices.ContainsFunc(m.ableButForData(a), func(other node.Name) bool { return m.isFitOn(a, other) }) {
 			continue // the app does not depend on this drain
 		}
-		if h := m.lostInTheEnd(m.pauseOf(a) != nil, a, n); h.app != nil {
-			return m.refuseToRelease(h, n, "regent undrain "+string(n))
-		}
+		losses = append(losses, m.lostInTheEnd(m.pauseOf(a) != nil, a, n)...)
 	}
-	return nil
+	return m.refuseToRelease(losses, "regent undrain "+string(n))
 }
 
-func (m *Machine) refuseToRelease(h holding, n node.Name, command string) *Refusal {
+// dataLoss is a holding that a start on another node would give up.
+type dataLoss struct {
+	holding
+	on node.Name
+}
+
+// refuseToRelease names every app, because --lose-data accepts all of the losses at once.
+func (m *Machine) refuseToRelease(losses []dataLoss, command string) *Refusal {
+	if len(losses) == 0 {
+		return nil
+	}
+	if len(losses) == 1 {
+		return m.refuseOneLoss(losses[0].holding, losses[0].on, command)
+	}
+	apps := map[node.Name][]policy.App{}
+	for _, l := range losses {
+		if !slices.Contains(apps[l.holder], l.app.App) {
+			apps[l.holder] = append(apps[l.holder], l.app.App)
+		}
+	}
+	holders := slices.Sorted(maps.Keys(apps))
+	var lists []string
+	for _, holder := range holders {
+		lists = append(lists, fmt.Sprintf("on %s: %s", holder, status.Join(apps[holder], ", ")))
+	}
+	return refuse(RefuseLosesData, "nothing has changed, because these apps would fail over to copies that may be incomplete, and lose their latest writes %s. "+
+		"To keep the writes, bring %s back with the data, or first run for each app: regent stop APP. To accept the loss for all of them, run: %s --lose-data",
+		status.Join(lists, "; "), status.Join(holders, " and "), command)
+}
+
+func (m *Machine) refuseOneLoss(h holding, n node.Name, command string) *Refusal {
 	loss := trouble.WouldLose(h.app.App, n, h.holder)
 	if m.dataOn(h.app, n).State == appdata.Pending {
 		loss = fmt.Sprintf("%s has not checked its data yet, so %s may lose its latest writes on %s", n, h.app.App, h.holder)
@@ -125,17 +157,17 @@ func (m *Machine) mayLack(a *app, n node.Name) []holding {
 }
 
 // lostInTheEnd returns data that node n would give up sooner or later, unless a holder returns. Otherwise the result is empty.
-func (m *Machine) lostInTheEnd(paused bool, a *app, n node.Name) (lost holding) {
+func (m *Machine) lostInTheEnd(paused bool, a *app, n node.Name) (lost []dataLoss) {
 	for _, h := range m.mayLack(a, n) {
 		fate := m.fateOf(h)
 		if fate == appdata.Present && m.reportOf(h.app, h.holder).phase == "" { // its lease may be about to end
 			fate = appdata.Lost
 		}
 		if m.patience(paused, h, n).Wait(fate) == appdata.Forever {
-			return holding{}
+			return nil
 		}
 		if !m.isDrainedWithLoss(h.holder) { // otherwise an operator has agreed already
-			lost = h
+			lost = append(lost, dataLoss{h, n})
 		}
 	}
 	return lost

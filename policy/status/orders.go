@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -59,6 +60,8 @@ func (a *App) orderRule(d *Document) string {
 		return fmt.Sprintf("%s. It stays stopped, also when nodes restart. To start it, run: regent start %s", a.Order.Sentence(d.Zone), a.Name)
 	case a.StoppedBy != "" && a.Cause == CauseStopped:
 		return fmt.Sprintf("%s was stopped at %s %s. To start it, run: regent start %[1]s", a.Name, d.TimeText(a.Since), a.StoppedBy)
+	case a.isPausedWithoutData() && !slices.ContainsFunc(a.Candidates, func(c Candidate) bool { return c.isReady() && !c.Incomplete }):
+		return a.pausedLossRule(d)
 	case a.Cause == CausePaused:
 		return fmt.Sprintf("%s would move, but a pause holds it (%s). To end the pause, run: %s. To move only this app, run: regent takeover %[1]s",
 			a.Name, d.pauseOf(a).Details(d.Zone), ResumeCommand(d.pauseOf(a)))
@@ -73,6 +76,23 @@ func (a *App) orderRule(d *Document) string {
 			a.Name, f.Node, d.TimeText(f.At), f.Setting, alsoPaused)
 	}
 	return ""
+}
+
+// isPausedWithoutData reports whether a pause holds the failover of an app, and a standby has an incomplete copy.
+func (a *App) isPausedWithoutData() bool {
+	return a.Cause == CausePaused && a.Node == "" && a.bestIncomplete() != ""
+}
+
+// pausedLossRule offers a resume only if a node has given the holder up. Otherwise the app might wait on.
+func (a *App) pausedLossRule(d *Document) string {
+	pause, ready := d.pauseOf(a), cmp.Or(a.nodesWhere(Candidate.isReady)...)
+	text := fmt.Sprintf("%s does not fail over, because a pause holds it (%s). The other copies are incomplete, so a move would lose its latest writes on %s. "+
+		"To keep them, bring %[3]s back. To accept the loss, run: regent takeover %[1]s --to %[4]s --lose-data",
+		a.Name, pause.Details(d.Zone), a.DataOn, cmp.Or(ready, d.copyToOffer(a)))
+	if ready != "" {
+		text += ". To end the pause with that loss, run: " + ResumeCommand(pause) + " --lose-data"
+	}
+	return text
 }
 
 // pauseOf returns the pause that holds an app. The order is empty if there is none.

@@ -99,6 +99,9 @@ func (d *Document) explainNode(a *App, c Candidate) WhyNode {
 		return WhyNode{Candidate: c, Text: "keeps it frozen"}
 	}
 	text := d.standingText(c)
+	if a.isPausedWithoutData() && c.Incomplete && c.isReady() { // its wait for the holder is over, but no command moves the app there unasked
+		text = standingWords[StandingIncomplete].text
+	}
 	if cmp.Or(c.fault(), a.fault()).IsUnmount() {
 		text = strings.NewReplacer("the cleanup failed", "the unmount failed", "a failed cleanup", "a failed unmount").Replace(text)
 	}
@@ -123,7 +126,7 @@ func (d *Document) adviceFor(a *App, c Candidate) string {
 	if d.Copier(a) == trouble.ByRegent {
 		advice = a.adviceWithCopies(c)
 	}
-	if c.Node == a.DataOn && c.Standing == StandingNoData { // a copy would overwrite the latest data
+	if c.Node == a.DataOn && c.Standing == StandingNoData && c.fault() != fault.NotDirectory { // a copy would overwrite the latest data
 		advice = "Bring that data back. To use what it has, run: regent accept {app} --on {node}"
 	}
 	return strings.NewReplacer("{app}", string(a.Name), "{node}", string(c.Node)).Replace(advice)
@@ -503,6 +506,8 @@ func (c Candidate) Sentence() string { return string(c.Node) + ": " + c.words() 
 // advice says what an operator can do about the standing, or returns "".
 func (c Candidate) advice() string {
 	switch {
+	case c.fault() == fault.NotDirectory:
+		return "Put the file into a directory of the app alone, and name that in data. Then run: regent apply"
 	case c.Standing == StandingNoData && c.fault() == fault.Unwritable:
 		return "Let the user of that node write to the directory"
 	case c.Standing == StandingFailed && c.fault() == fault.WrongData:

@@ -1,6 +1,7 @@
 package machinetest
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -256,4 +257,17 @@ func TestADrainAsksBeforeItMovesAJobToAnotherIncompleteCopy(t *testing.T) {
 		c.run(5 * time.Second)
 		c.wantOn("n3")
 	})
+}
+
+func TestWhyNamesTheLossThatAPauseHoldsBack(t *testing.T) {
+	k := lostInAPause(t, "myapp")
+	k.wantWhy("n3", "bring n1@h back. To accept the loss, run: regent takeover myapp --to n2@h --lose-data")
+	k.wantWhy("n3", "regent resume myapp --lose-data")
+	d := k.document("n3")
+	why := d.Explain(d.FindApp("myapp"))
+	if text := why.Text(); strings.Count(text, "its copy of the data is incomplete") != 2 {
+		t.Errorf("both copies are incomplete:\n%s", text)
+	}
+	k.order("n2", withLoss(machine.Command{Verb: machine.VerbTakeover, App: "myapp"}), "ok")
+	k.want("n2", 1, 1)
 }

@@ -26,6 +26,7 @@ type Found struct {
 	Missing    bool   // it does not exist
 	Unreadable string // why Stamp and Empty are unknown
 	Unwritable string // why it could get no stamp
+	IsFile     bool   // it is Unreadable, because it is no directory
 	OutOfSight bool   // it is Unreadable, but probably intact, like a volume while Docker restarts
 	Original   bool   // Stamp is the file that its node has written, and no copy of it
 	Remote     bool   // it is Original, and on a network file system. Only ForCopy needs that
@@ -78,6 +79,8 @@ const (
 func (r Record) refusal(self node.Name, f Found) error {
 	last, known := r.Dirs[f.Name]
 	switch {
+	case f.IsFile && !f.Mount:
+		return fault.NotDirectory.Mark(fmt.Errorf("can't read %s: %s", f.Name, f.Unreadable))
 	case f.Unreadable != "" && (known || !f.Mount):
 		return fmt.Errorf("can't read %s: %s", f.Name, f.Unreadable)
 	case f.Unwritable != "" && NeedsStamp(r, self, f):

@@ -16,6 +16,7 @@ const (
 	CrashLoop     Fault = "crash_loop"     // the node has given the app up after too many crashes
 	WrongData     Fault = "wrong_data"     // the current data is elsewhere
 	Unwritable    Fault = "unwritable"     // a directory takes no stamp
+	NotDirectory  Fault = "not_directory"  // the key data names a plain file
 	DataUnchecked Fault = "data_unchecked" // the nodes have not looked at the data yet
 	Unmount       Fault = "unmount"        // the cleanup that has failed is an unmount; an app can have this fault too
 )

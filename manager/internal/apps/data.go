@@ -4,7 +4,9 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"slices"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager/internal/storage"
 	"github.com/regent/regent/manager/internal/workload"
 	"github.com/regent/regent/manager/run/samehost"
@@ -37,12 +39,33 @@ func (r *Reloader) checkData(c *config.Config, app config.App) error {
 	return nil
 }
 
+// filesAsData checks the apps that don't change. No plan has checked the files that a node has booted with.
+func (r *Reloader) filesAsData(c *config.Config, planned []config.Change) []config.Change {
+	return slices.Concat(async.Map(c.Apps, func(app config.App) []config.Change {
+		spec, _ := c.Spec(app.Name)
+		isElsewhere := spec != nil && !slices.Contains(spec.Nodes(), r.Roster.Self)
+		isChecked := slices.ContainsFunc(planned, func(c config.Change) bool { return config.AppOf(c.Key) == app.Name })
+		if len(app.Data) == 0 || isElsewhere || isChecked {
+			return nil
+		}
+		err := checkDataKind(workload.Of(r.Runners.definition(c, app)))
+		if err == nil {
+			return nil
+		}
+		advice := fmt.Sprintf("%s can't start %v: %v", app.Name, config.ErrMachine, err)
+		return []config.Change{{Key: fmt.Sprintf("apps.%s.data", app.Name), Effect: config.Unusable, Advice: advice}}
+	})...)
+}
+
 // CheckAcceptance returns why the app could not start here even if its data were accepted.
 func (r *Reloader) CheckAcceptance(ctx context.Context, name policy.App) error {
 	c := r.Agent.Config()
 	app, ok := c.App(name)
 	if !ok {
 		return nil
+	}
+	if err := checkDataKind(workload.Of(r.Runners.definition(c, *app))); err != nil {
+		return err
 	}
 	return samehost.AwaitDisk(readFileMax, func() error {
 		if why := r.Runners.Stamps.WhyNotAccept(ctx, name, workload.Of(r.Runners.definition(c, *app)).VisibleData()); why != "" {

@@ -102,7 +102,11 @@ func (r *Reloader) Plan(c *config.Config) (config.Reload, error) {
 			return config.Reload{}, fmt.Errorf("%w: %w", ErrConfig, w)
 		}
 	}
-	return r.plan(c)
+	plan, err := r.plan(c)
+	if err == nil {
+		plan.Changes = append(plan.Changes, r.filesAsData(c, plan.Changes)...)
+	}
+	return plan, err
 }
 
 // plan accepts all that a boot accepts.

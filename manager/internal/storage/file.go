@@ -60,13 +60,13 @@ func (d Dir) open(ctx context.Context, app policy.App) *opened {
 	if o.info, err = os.Stat(path); errors.Is(err, fs.ErrNotExist) {
 		o.Empty, o.Missing, o.device = true, true, deviceAbove(path)
 	} else if err == nil && !o.info.IsDir() {
-		o.Unreadable = syscall.ENOTDIR.Error()
+		o.Unreadable, o.IsFile = syscall.ENOTDIR.Error(), true
 	} else if err == nil {
 		err = orAsOwner(o.info, func() error { return o.read(path) })
 		o.Unreadable = cause(err)
 		o.Unwritable = cause(orAsOwner(o.info, func() error { return checkWritable(path) }))
 	} else {
-		o.Unreadable = cause(err)
+		o.Unreadable, o.IsFile = cause(err), errors.Is(err, syscall.ENOTDIR)
 	}
 	o.OutOfSight = o.Unreadable != "" && err != nil && !errors.Is(err, syscall.EIO)
 	return o

@@ -53,13 +53,25 @@ func parseMappings(table, with string) (all []Mapping) {
 // Mappings returns the files that a process has mapped.
 func Mappings(pid int) []Mapping { return parseMappings(read(procFile(pid, "maps")), " /") }
 
-// WritableInodes returns the files that a process can change through its memory.
-func WritableInodes(pid int) []uint64 { return writableInodes(read(procFile(pid, "maps"))) }
+// WritableMappings returns the files that a process can change through its memory.
+func WritableMappings(pid int) []Mapping { return writableMappings(read(procFile(pid, "maps"))) }
 
-func writableInodes(table string) (inodes []uint64) {
-	for _, m := range parseMappings(table, "s ") { // the last letter of a shared mapping's access
-		if strings.Contains(m.Access, "w") && strings.HasSuffix(m.Access, "s") {
-			inodes = append(inodes, m.Inode)
+func writableMappings(table string) []Mapping {
+	all := parseMappings(table, "s ") // the last letter of a shared mapping's access
+	return slices.DeleteFunc(all, func(m Mapping) bool { return !strings.Contains(m.Access, "w") || !strings.HasSuffix(m.Access, "s") })
+}
+
+// DirectInodes returns the files that a process has open with O_DIRECT.
+func DirectInodes(pid int) (inodes []uint64) {
+	descriptors, _ := Descriptors(pid) // it may have ended
+	for _, fd := range descriptors {
+		var position, flags int64
+		if _, err := fmt.Sscanf(fdInfo(pid, fd), "pos: %d\nflags: %o", &position, &flags); err != nil || flags&unix.O_DIRECT == 0 {
+			continue
+		}
+		var s unix.Stat_t
+		if unix.Stat(procFile(pid, "fd/"+strconv.Itoa(fd)), &s) == nil {
+			inodes = append(inodes, s.Ino)
 		}
 	}
 	return inodes

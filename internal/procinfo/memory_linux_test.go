@@ -19,7 +19,7 @@ this line is no s mapping at /all
 `
 
 func TestAnOddLineCostsNoOtherMapping(t *testing.T) {
-	if got := writableInodes(oddMaps); !slices.Equal(got, []uint64{2, 1<<64 - 1}) {
+	if got := inodesOf(writableMappings(oddMaps)); !slices.Equal(got, []uint64{2, 1<<64 - 1}) {
 		t.Errorf("the writable inodes are %v", got)
 	}
 	want := Mapping{Begin: 0x400000, End: 0x401000, Access: "r-xp", Device: unix.Mkdev(0xfe, 1), Inode: 1, Path: "/opt/my  apps /run"}
@@ -43,7 +43,14 @@ func TestAMappedFileIsWritable(t *testing.T) {
 	if err := unix.Fstat(int(f.Fd()), &stat); err != nil {
 		t.Fatal(err)
 	}
-	if got := WritableInodes(Self); !slices.Contains(got, stat.Ino) {
+	if got := inodesOf(WritableMappings(Self)); !slices.Contains(got, stat.Ino) {
 		t.Errorf("%v lacks the inode %d", got, stat.Ino)
 	}
+}
+
+func inodesOf(all []Mapping) (inodes []uint64) {
+	for _, m := range all {
+		inodes = append(inodes, m.Inode)
+	}
+	return inodes
 }

@@ -130,12 +130,12 @@ func (c *copier) look() {
 		failure := c.commit(a)
 		c.end(c.standby().Outcome(a.source, failure))
 	}
-	copied := c.schedule.Fill(now, appdata.CopyReport{Every: policy.Duration(source.Every), Waits: k.database})
+	copied := c.schedule.Fill(now, appdata.CopyReport{Every: policy.Duration(source.Every)})
 	if a := c.attempt; a != nil && !a.hangs {
 		copied.Bytes = int64(k.now.Sub(a.began) / (2 * time.Second))
 		copied.Running = copied.Bytes > 0
 	}
-	r := appdata.WithCopy(c.standby().Own, copied)
+	r := appdata.WithCopy(c.standby().Own, copied, appdata.Caution{Searched: !k.database, Waits: k.database})
 	c.after(lookEvery, c.look)
 	if r != c.told {
 		c.told = r

@@ -57,10 +57,10 @@ func (w *World) isInUse(a *simNode, d *dataset) bool {
 func (w *World) withCopier(a *simNode, d *dataset, r appdata.Report) appdata.Report {
 	var copied appdata.CopyReport
 	if d.isKept() {
-		copied = appdata.CopyReport{Every: policy.Duration(d.every), Waits: d.database}
+		copied = appdata.CopyReport{Every: policy.Duration(d.every)}
 		copied = a.stampers[d.app].schedule.Fill(w.clockOf(a), copied)
 	}
-	return appdata.WithCopy(r, copied)
+	return appdata.WithCopy(r, copied, d.caution())
 }
 
 func (w *World) standby(a *simNode, d *dataset, own appdata.Report) appdata.Standby {
@@ -205,4 +205,12 @@ func (w *World) beginCopyFaults() {
 		a.copyFault = pick(c, allCopiesFail, lastCopiesFail)
 		w.after(c.scale(time.Second, time.Minute), func() { a.copyFault = noCopyFails })
 	})
+}
+
+func (d *dataset) caution() appdata.Caution {
+	c := appdata.Caution{Searched: true, Waits: d.database}
+	if d.database {
+		c.Database.Kind = "SQLite"
+	}
+	return c
 }

@@ -22,8 +22,12 @@ type CopyReport struct {
 	Rests   bool    `json:"rests,omitempty"`   // the last copy of a move has failed lately, so only a takeover command tries again
 	Round   int64   `json:"round,omitempty"`   // the last one that the node has done, or has ended with Failure
 
+	Instant bool            `json:"instant,omitempty"` // the copy that the node has is one instant
+	Blur    string          `json:"blur,omitempty"`    // why the latest attempt has got no instant, with the way out
+	Pause   policy.Duration `json:"pause,omitempty"`   // how long the app has stood still for the last instant that needed that
+
 	Database  Database `json:"database,omitzero"`
-	Undecided bool     `json:"undecided,omitempty"` // there is a Database, but no key "database_copies"
+	Undecided bool     `json:"undecided,omitempty"` // the copy of a Database is no instant, and the key "database_copies" is missing
 	Waits     bool     `json:"waits,omitempty"`     // only an operator may start the app on this copy while it is incomplete
 
 	Aside      string `json:"aside,omitempty"`       // a directory with files that were set aside
@@ -66,8 +70,11 @@ func Shorten(text string) string {
 }
 
 // WithCopy completes a report of Judge. A holder has no copy, and tells only what the moves need.
-func WithCopy(r Report, copied CopyReport) Report {
-	copied.Made = r.Copy.Made
+func WithCopy(r Report, copied CopyReport, caution Caution) Report {
+	copied.Made, copied.Instant = r.Copy.Made, r.Copy.Instant
+	if copied.Every > 0 {
+		copied = caution.Fill(copied)
+	}
 	r.Copy = copied
 	if r.Holds {
 		r.Copy = CopyReport{Every: copied.Every, Round: copied.Round}

@@ -35,7 +35,7 @@ type Report struct {
 
 	// Only if regent keeps the copies.
 	Version Version    `json:"version,omitzero"`
-	Copy    CopyReport `json:"copying,omitzero"` // Judge sets only Made
+	Copy    CopyReport `json:"copying,omitzero"` // Judge sets only Made and Instant
 }
 
 // State says whether the record lets the app start on a node. It is empty if the node knows of no directory.
@@ -50,6 +50,8 @@ const (
 
 // Judge reports on the directories of a node.
 func Judge(r Record, self node.Name, found []Found) Report {
+	// What a former owner has left is an instant too.
+	isBlurred := slices.ContainsFunc(found, func(f Found) bool { return !f.IsBlank() && !f.Stamp.Instant && f.Stamp.Node != self })
 	r, found = AsSeen(r, found)
 	report := Report{State: Fit, IsCopy: true}
 	for _, f := range found {
@@ -77,6 +79,7 @@ func Judge(r Record, self node.Name, found []Found) Report {
 			report.Since, report.Start = max(report.Since, last.Since), max(report.Start, last.Start)
 		}
 	}
+	report.Copy.Instant = report.Copy.Made != 0 && !isBlurred
 	return report.withHolder(r, self, found)
 }
 

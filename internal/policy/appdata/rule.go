@@ -179,6 +179,7 @@ func Begin(r Record, s Start, found []Found) (entries []Entry, _ error) {
 		next = next.Later(min(s.Now, next.Time.Add(s.Unstamped)))
 		empty := f.IsBlank() || f.Empty && r.Accepted != ""
 		next.Time, next.Bare, next.Final, next.Took = s.Now, f.Empty, 0, 0
+		next.Instant = false
 		next.Start, next.Age = number, max(next.Age, last.Age+policy.Duration(time.Millisecond))
 		entries = append(entries, Entry{Stamp: next, Mount: f.Mount, Empty: empty})
 	}

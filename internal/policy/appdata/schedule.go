@@ -129,3 +129,6 @@ func (s *Schedule) Fill(now time.Duration, r CopyReport) CopyReport {
 	r.Round, r.Rests = s.done, now < s.restEnds && !triesAgain
 	return r
 }
+
+// Backdate notes the age of an instant that was taken for another standby. So all standbys come to ask at the same time.
+func (s *Schedule) Backdate(age time.Duration) { s.began -= min(age, s.source.Every) }

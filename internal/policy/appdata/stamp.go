@@ -41,7 +41,8 @@ type Stamp struct {
 	// start if the later ones have changed nothing.
 	Final policy.Epoch `json:"final,omitempty"`
 
-	Took policy.Duration `json:"took,omitempty"` // only in a copy that regent has made: it may have writes from this long after Age
+	Took    policy.Duration `json:"took,omitempty"`    // only in a copy that regent has made: it may have writes from this long after Age
+	Instant bool            `json:"instant,omitempty"` // the same: all its files are from one moment
 }
 
 // Valid reports whether a node could have written the stamp. The app itself may write the file.

@@ -39,12 +39,21 @@ type Copier struct {
 	mu       sync.Mutex
 	data     Data
 	schedule appdata.Schedule
-	attempt  *attempt    // nil: none is under way. Only its conclude removes it, so there is never a second one
-	stuck    error       // why the last recovery has failed
-	holds    int         // the instances that may use the directories. While there is one, no attempt touches them
-	made     policy.Time // changes with each commit, so that a Look follows
+	attempt  *attempt       // nil: none is under way. Only its conclude removes it, so there is never a second one
+	stuck    error          // why the last recovery has failed
+	holds    map[*hold]bool // the instances that may use the directories. While there is one, no attempt touches them
+	made     policy.Time    // changes with each commit, so that a Look follows
 	database appdata.Database
 	searched bool // database describes what the directories have now
+	instants instants
+	blur     string // see appdata.CopyReport
+	pause    policy.Duration
+}
+
+// hold is an instance that may use the directories.
+type hold struct {
+	user   policy.App
+	writer Writer // nil: it has no processes
 }
 
 func (c *Copier) configure(d Data) {
@@ -68,7 +77,7 @@ func (c *Copier) wake() { async.Offer(c.changed, struct{}{}) }
 func (c *Copier) standby(r appdata.Record, own appdata.Report) appdata.Standby {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return appdata.Standby{Steering: *c.steering.Load(), Record: r, Own: own, Every: c.data.Every, InUse: c.holds > 0}
+	return appdata.Standby{Steering: *c.steering.Load(), Record: r, Own: own, Every: c.data.Every, InUse: len(c.holds) > 0}
 }
 
 // copyIfDue begins a copy if one is due, and returns how long to wait for the next one. The report is that of the last Look.
@@ -79,7 +88,7 @@ func (c *Copier) copyIfDue(r appdata.Record, own appdata.Report) time.Duration {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	standby.InUse = c.holds > 0 // a start may have come since
+	standby.InUse = len(c.holds) > 0 // a start may have come since
 	source, now := standby.Source(), c.node.now()
 	if c.attempt != nil {
 		if c.schedule.IsOutdated(source) {
@@ -87,12 +96,13 @@ func (c *Copier) copyIfDue(r appdata.Record, own appdata.Report) time.Duration {
 		}
 		return appdata.Never // its end wakes the watch
 	}
-	if due := c.schedule.DueAt(source); now < due {
+	if due := c.schedule.DueAt(source); now < due && !c.instants.hurried {
 		return due - now
 	}
+	c.instants.hurried = false
 	c.schedule.Begin(now, source)
 	ctx, cancel := context.WithCancel(c.node.life)
-	c.attempt = &attempt{Copier: c, data: c.data, source: source, runsHere: standby.InUse, cancel: cancel, shownAt: time.Now()}
+	c.attempt = &attempt{Copier: c, data: c.data, source: source, began: now, runsHere: standby.InUse, cancel: cancel, shownAt: time.Now()}
 	go c.attempt.run(ctx)
 	return appdata.Never
 }
@@ -137,12 +147,18 @@ func (c *Copier) Report() appdata.CopyReport {
 	if c.attempt != nil {
 		r = c.attempt.progress()
 	}
-	hasDatabase := c.database != appdata.Database{}
-	r.Every, r.Database = policy.Duration(c.data.Every), c.database
-	r.Made = c.made
-	r.Undecided = hasDatabase && c.data.Databases == ""
-	r.Waits = (hasDatabase || !c.searched) && c.data.Databases != config.DatabaseCopiesUse
+	r.Every, r.Made = policy.Duration(c.data.Every), c.made
+	r.Blur, r.Pause = c.blur, c.pause
+	r = c.caution().Fill(r) // Look fills that in again, when it knows whether the copy is an instant
 	return c.schedule.Fill(c.node.now(), r)
+}
+
+// caution needs the lock.
+func (c *Copier) caution() appdata.Caution {
+	return appdata.Caution{
+		Database: c.database, Searched: c.searched,
+		Waits: c.data.Databases == config.DatabaseCopiesWait, Uses: c.data.Databases == config.DatabaseCopiesUse,
+	}
 }
 
 // Look calls judge() between commits, and adds the result of Report. It may hang.
@@ -153,11 +169,14 @@ func (c *Copier) Look(ctx context.Context, copied appdata.CopyReport, judge func
 	err := c.recover(ctx)
 	c.replacing.Lock()
 	r := judge()
+	c.mu.Lock()
+	caution := c.caution() // of the same copy
+	c.mu.Unlock()
 	c.replacing.Unlock()
 	if err != nil { // a new copy from the holder repairs that
 		r = appdata.Report{State: appdata.Unfit, Holder: r.Holder, Problem: "can't finish a copy of the data: " + appdata.Shorten(err.Error())}
 	}
-	r = appdata.WithCopy(r, copied)
+	r = appdata.WithCopy(r, copied, caution)
 	if r.Holds {
 		c.mu.Lock()
 		c.searched = false // the app may create a database
@@ -230,9 +249,11 @@ func (c *Copier) inTurn(ctx context.Context, work func() error) error {
 
 // Hold makes the directories ready for the start of an app in the group, and keeps all copies out of them until release is called.
 // The caller must call release also after an error.
-func (c *Copier) Hold(ctx context.Context, user policy.App) (release func(), _ error) {
+func (c *Copier) Hold(ctx context.Context, user policy.App, w Writer) (release func(), _ error) {
+	h := &hold{user, w}
+	defer c.tellCamera()
 	c.mu.Lock()
-	c.holds++
+	c.holds[h] = true
 	if c.attempt != nil {
 		c.attempt.cancel()
 	}
@@ -243,12 +264,19 @@ func (c *Copier) Hold(ctx context.Context, user policy.App) (release func(), _ e
 			c.node.Stamps.Touch(c.node.life, c.app, data.Dirs, started)
 		}
 		c.mu.Lock()
-		defer c.mu.Unlock()
-		c.holds--
+		delete(c.holds, h)
+		c.mu.Unlock()
+		c.tellCamera()
 		c.wake()
 	})
 	if err := c.inTurn(ctx, func() error { return c.keeper.Settle(ctx) }); err != nil {
 		return release, fmt.Errorf("%w: can't finish a copy: %w", appdata.ErrRefused, err)
 	}
 	return release, nil
+}
+
+func (c *Copier) tellCamera() {
+	if group := c.present().Group; len(group) > 0 {
+		c.node.cameraOf(group).MembersChanged(c.isHeld())
+	}
 }

@@ -63,7 +63,7 @@ func TestALongProblemKeepsItsWayOut(t *testing.T) {
 func TestTheRulesLearnOfAStartHere(t *testing.T) {
 	c := newHolder(t).Copier
 	inUse := func() bool { return c.standby(appdata.Record{}, appdata.Report{}).InUse }
-	release, err := c.Hold(t.Context(), "web")
+	release, err := c.Hold(t.Context(), "web", nil)
 	must(t, err)
 	during := inUse()
 	release()

@@ -3,6 +3,7 @@ package storage
 import (
 	"context"
 	"log/slog"
+	"maps"
 	"net"
 	"path/filepath"
 	"sync"
@@ -10,6 +11,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/manager/internal/storage/internal/dircopy"
 	"github.com/regent/regent/manager/internal/storage/internal/stream"
@@ -27,6 +29,10 @@ type Data struct {
 	Databases  config.DatabaseCopies
 	NumericIDs bool // even if the holder does not say so, because a node of 0.5.0 never does
 
+	Group     []policy.App  // the apps whose data is in one instant, in the same order for each of them. With Every, it has this one
+	PauseMax  time.Duration // for the whole group; 0: no instants
+	InProcess bool          // a member of the group is written in Go
+
 	KeepsNumbers func(context.Context) (bool, error) // do the owners of files keep their numbers, not their names?
 
 	MakeVolume func(context.Context, config.Storage) error
@@ -43,6 +49,7 @@ type CopiesSettings struct {
 	Stamps  *Stamper
 	Checked func(policy.App, appdata.Report) // tells the state machine
 	Stream  func() StreamSettings            // called only when the node is connected
+	Paused  func(policy.App, time.Duration)  // is told of each pause, with the first app of the group
 	Log     *slog.Logger
 }
 
@@ -56,13 +63,15 @@ type Copies struct {
 	reloaded chan struct{}
 
 	mu       sync.Mutex
-	apps     map[policy.App]*Copier // none is ever removed, so its holds outlast a reload
-	endpoint *stream.Endpoint       // nil until an app has the key
+	apps     map[policy.App]*Copier         // none is ever removed, so its holds outlast a reload
+	cameras  map[policy.App]*dircopy.Camera // by the first app of a group
+	endpoint *stream.Endpoint               // nil until an app has the key
 }
 
 // NewCopies does no I/O.
 func NewCopies(s CopiesSettings) *Copies {
 	c := &Copies{CopiesSettings: s, born: time.Now(), apps: map[policy.App]*Copier{}, reloaded: make(chan struct{}, 1)}
+	c.cameras = map[policy.App]*dircopy.Camera{}
 	c.life, c.end = context.WithCancel(context.Background())
 	return c
 }
@@ -71,10 +80,13 @@ func NewCopies(s CopiesSettings) *Copies {
 func (c *Copies) Close() {
 	c.end()
 	c.mu.Lock()
-	endpoint := c.endpoint
+	endpoint, cameras := c.endpoint, maps.Clone(c.cameras)
 	c.mu.Unlock()
 	if endpoint != nil {
 		endpoint.Close()
+	}
+	for _, camera := range cameras { // a disk may hang. Then the next run removes the shadow
+		async.ReceiveWithin(context.Background(), async.Go(camera.Close), time.Second)
 	}
 }
 
@@ -86,6 +98,7 @@ func (c *Copies) Of(app policy.App) *Copier {
 		c.apps[app] = &Copier{
 			node: c, app: app, log: c.Log.With("app", string(app)), turn: make(chan struct{}, 1), changed: make(chan struct{}, 1),
 			keeper:  dircopy.NewKeeper(app, filepath.Join(c.Dir, node.Token(string(app)))),
+			holds:   map[*hold]bool{},
 			limiter: rate.NewLimiter(rate.Inf, 0),
 		}
 		c.apps[app].steering.Store(&appdata.Steering{})

@@ -21,6 +21,8 @@ type attempt struct {
 	*Copier
 	data     Data
 	source   appdata.Source
+	began    time.Duration
+	mates    []*Copier // the other members of the group whose copies work
 	runsHere bool
 	cancel   context.CancelFunc
 
@@ -111,48 +113,158 @@ func (a *attempt) makeVolumes(ctx context.Context, own Sight) error {
 	return nil
 }
 
+// triesMax limits the instants that one attempt fetches. Each has the files in its shadow that have spoiled the one before.
+const triesMax = 4
+
+// fetching is what one talk with the holder has brought.
+type fetching struct {
+	*dircopy.Fetched // nil: nothing
+	wanted           choice
+	end              offer
+	verdict          dircopy.Verdict
+	blur             string // why it is no instant
+}
+
+// copy ends with a new instant if it can. Otherwise it keeps the last instant of a database, or commits a blurred copy.
 func (a *attempt) copy(ctx context.Context) error {
+	a.mates = a.workingMates()
+	var tried policy.Time
+	for try := 1; ; try++ {
+		got, err := a.fetch(ctx, tried, try == triesMax)
+		if err != nil {
+			return err
+		}
+		tried = got.verdict.At
+		isInstant := got.Fetched != nil && got.blur == ""
+		if isInstant && tried != 0 {
+			muster, err := a.awaitMates(ctx, tried)
+			switch {
+			case err != nil:
+				return err
+			case muster == appdata.FetchAgain && try < triesMax:
+				continue
+			case muster == appdata.FetchAgain:
+				return errors.New("the members of the group keep getting different instants")
+			}
+		}
+		if got.Fetched != nil {
+			if err := a.commit(ctx, got); err != nil {
+				return err
+			}
+		}
+		if isInstant || tried == 0 || try == triesMax {
+			a.noteInstant(got)
+			return nil
+		}
+	}
+}
+
+func (a *attempt) noteInstant(got fetching) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if got.blur != "" && a.blur == "" && got.verdict != (dircopy.Verdict{}) {
+		a.log.Warn("the node gets no instant of the app's data", "cause", got.blur)
+	}
+	a.blur = appdata.Shorten(got.blur)
+	if got.verdict != (dircopy.Verdict{}) {
+		a.pause = got.verdict.Pause
+	}
+	if got.blur != "" || got.verdict.At == 0 {
+		a.instants.withoutAt = a.node.now()
+	}
+	a.schedule.Backdate(time.Duration(got.verdict.Age))
+}
+
+// fetch is one talk with the holder. It wishes an instant that is newer than the one tried.
+func (a *attempt) fetch(ctx context.Context, tried policy.Time, isLastTry bool) (got fetching, _ error) {
 	conn, err := a.node.dial(ctx, a.source.Holder)
 	if err != nil {
-		return fmt.Errorf("can't reach %s: %w", a.source.Holder, err)
+		return got, fmt.Errorf("can't reach %s: %w", a.source.Holder, err)
 	}
 	defer func() { _ = conn.Close() }()
 	if err := send(conn, request{App: a.app}); err != nil {
-		return err
+		return got, err
 	}
 	begin, err := receiveOffer(conn, a.source.Holder)
 	if err != nil {
-		return err
+		return got, err
 	}
 	wanted, targets, err := a.choose(ctx, begin)
 	if err != nil || len(targets) == 0 {
-		return err
+		return got, err
 	}
-	if err := send(conn, wanted); err != nil {
-		return err
-	}
-	fetched, err := a.keeper.Fetch(ctx, counted{conn, &a.received}, dircopy.Request{
+	r := dircopy.Request{
 		Targets: targets, Covers: begin.coversOf(wanted), Last: a.source.Round.Last, NumericIDs: a.data.NumericIDs || begin.NumericIDs,
 		Progress: func(_ int64, percent int) { a.percent.Store(int64(percent)) },
-	})
+	}
+	if begin.Instants && !r.Last && !appdata.AreFinal(begin.Stamps) {
+		if err := a.wish(ctx, &r, tried, isLastTry, &got.verdict); err != nil {
+			return got, err
+		}
+	}
+	if err := send(conn, wanted); err != nil {
+		return got, err
+	}
+	fetched, err := a.keeper.Fetch(ctx, counted{conn, &a.received}, r)
+	if blurred, ok := errors.AsType[dircopy.Blurred](err); ok {
+		got.blur = blurred.Why
+		return got, nil
+	}
 	if err != nil {
-		return err
+		return got, err
 	}
 	if err := send(conn, request{App: a.app}); err != nil {
-		return err
+		return got, err
 	}
 	end, err := receiveOffer(conn, a.source.Holder)
 	if err != nil {
-		return err
+		return got, err
 	}
 	_, still, err := a.choose(ctx, end)
 	if err != nil {
-		return err
+		return got, err
 	}
 	if !slices.Equal(targets, still) {
-		return errors.New("the directories have changed during the copy")
+		return got, errors.New("the directories have changed during the copy")
 	}
-	return a.commit(ctx, fetched, wanted, end)
+	got.Fetched, got.wanted, got.end, got.blur = fetched, wanted, end, fetched.Blur
+	switch {
+	case !begin.Instants:
+		got.blur = "the owner takes no instants, because it has copy_pause: 0s, or version 0.5.0"
+	case r.Wish == nil && !appdata.AreFinal(end.Stamps):
+		got.blur = "the app has started during the copy"
+	}
+	return got, nil
+}
+
+// roundAge is how old an instant may be for a move. The last copy has to fetch all that has changed since.
+const roundAge = 2 * time.Second
+
+// wish adds the wish for an instant to a request.
+func (a *attempt) wish(ctx context.Context, r *dircopy.Request, tried policy.Time, isLastTry bool, verdict *dircopy.Verdict) error {
+	_, own, err := a.see(ctx)
+	if err != nil {
+		return err
+	}
+	a.mu.Lock()
+	keeps := a.caution().KeepsInstant(own.Copy, a.source.Round)
+	a.mu.Unlock()
+	r.Wish = &dircopy.Wish{After: max(tried, own.Copy.Made)}
+	if a.source.Round.ID != 0 && tried == 0 {
+		r.Wish.Within = policy.Duration(roundAge)
+	}
+	// A standby without an instant commits what it gets, so that the next try has less to fetch.
+	r.OnlyInstant = keeps || own.Copy.Instant && !isLastTry
+	r.Heard = func(v dircopy.Verdict) error {
+		*verdict = v
+		if v.At != 0 {
+			a.aimAt(v.At)
+		} else if keeps {
+			return dircopy.Blurred{Why: v.Why}
+		}
+		return nil
+	}
+	return nil
 }
 
 // choose returns which of the offered directories this node copies, and where to.
@@ -182,10 +294,12 @@ func (a *attempt) choose(ctx context.Context, o offer) (wanted choice, targets [
 	return wanted, targets, nil
 }
 
-func (a *attempt) commit(ctx context.Context, fetched *dircopy.Fetched, wanted choice, end offer) error {
+func (a *attempt) commit(ctx context.Context, got fetching) error {
 	var texts [][]byte
-	for _, i := range wanted.Dirs {
-		text, err := TextForCopy(end.Stamps[i])
+	for _, i := range got.wanted.Dirs {
+		e := got.end.Stamps[i]
+		e.Stamp = appdata.Dated(e.Stamp, got.verdict.At, got.blur == "")
+		text, err := TextForCopy(e)
 		if err != nil {
 			return err
 		}
@@ -195,10 +309,10 @@ func (a *attempt) commit(ctx context.Context, fetched *dircopy.Fetched, wanted c
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		err := fetched.Commit(FileName(a.app), texts)
+		err := got.Commit(FileName(a.app), texts)
 		a.recovered.Store(err == nil)
 		if err == nil {
-			a.noteDatabase(fetched.Database)
+			a.noteDatabase(got.Database)
 		}
 		return err
 	})

@@ -48,6 +48,10 @@ func (c *Copier) serve(ctx context.Context, conn net.Conn) error {
 	if begin.NumericIDs, err = data.KeepsNumbers(ctx); err != nil {
 		return refuse(conn, err)
 	}
+	var camera *dircopy.Camera
+	if data.PauseMax > 0 {
+		camera, begin.Instants = c.node.cameraOf(data.Group), true
+	}
 	if err := send(conn, begin); err != nil {
 		return err
 	}
@@ -60,9 +64,11 @@ func (c *Copier) serve(ctx context.Context, conn net.Conn) error {
 		if i < 0 || i >= len(places) || places[i].Info == nil {
 			return fmt.Errorf("there is no directory number %d", i)
 		}
-		sources = append(sources, dircopy.Source{Path: places[i].Path, Seen: places[i].Info, TopOnly: begin.Stamps[i].Empty})
+		source := data.source(places[i])
+		source.TopOnly = begin.Stamps[i].Empty
+		sources = append(sources, source)
 	}
-	if err := dircopy.Serve(ctx, limited{conn, ctx, c.limiter}, sources); err != nil {
+	if err := dircopy.Serve(ctx, limited{conn, ctx, c.limiter}, sources, camera); err != nil {
 		return err
 	}
 	end, _, whyNot := c.offer(ctx, data)
@@ -111,7 +117,7 @@ func (c *Copier) offer(ctx context.Context, data Data) (o offer, _ []Place, _ er
 func (c *Copier) isHeld() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.holds > 0
+	return len(c.holds) > 0
 }
 
 // limited writes no faster than its limiter allows.

@@ -28,6 +28,7 @@ type offer struct {
 	Refusal string          `json:"refusal,omitempty"`
 
 	NumericIDs bool `json:"numeric_ids,omitempty"` // the holder decides, because a standby may lack the app's unit
+	Instants   bool `json:"instants,omitempty"`    // the holder answers a dircopy.Wish
 }
 
 // coversOf returns the covers of the chosen directories.

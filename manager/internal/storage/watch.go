@@ -65,6 +65,7 @@ func (c *Copies) Steering(app policy.App) appdata.Steering {
 func (c *Copier) watch(ctx context.Context, data Data) {
 	stamps := c.node.Stamps
 	defer stamps.forgetLack(c.app)
+	go c.removeOldShadows(ctx, data)
 	var told appdata.Report
 	var seen policy.Revision
 	var seenCopy appdata.CopyReport

@@ -1,6 +1,8 @@
 package workload
 
 import (
+	"time"
+
 	"github.com/regent/regent/manager/internal/storage"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/policy"
@@ -31,7 +33,7 @@ func (b copyBar) Take(h Host, i *run.Instance, s run.Start) (func() error, error
 	if h.Copies == nil {
 		return nil, nil
 	}
-	release, err := h.Copies.Of(policy.App(b)).Hold(i.Ending(), s.App)
+	release, err := h.Copies.Of(policy.App(b)).Hold(i.Ending(), s.App, nil)
 	return func() error {
 		release()
 		return nil
@@ -44,6 +46,7 @@ func (w Workload) Copied() storage.Data {
 	return storage.Data{
 		Dirs: w.VisibleData(), IsJob: d.Schedule.IsSet(),
 		Every: d.CopyEvery, Bandwidth: int64(d.CopyBandwidth), Databases: d.DatabaseCopies,
+		Group: []policy.App{d.Name}, PauseMax: time.Second,
 		NumericIDs: d.Compose != "", // the users of a container are not those of its machine
 		MakeVolume: w.MakeVolume, Check: d.checkCopied, KeepsNumbers: (&ownerRule{def: d}).keepsNumbers,
 	}

@@ -42,12 +42,24 @@ func (t *tree) hasCapability(path string) bool {
 
 // xattrs returns the extended attributes that travel, which include the ACLs.
 func (d dir) xattrs() (map[string]string, error) {
-	size, err := unix.Flistxattr(int(d), nil)
+	list := func(buffer []byte) (int, error) { return unix.Flistxattr(int(d), buffer) }
+	return readXattrs(list, func(name string, buffer []byte) (int, error) { return unix.Fgetxattr(int(d), name, buffer) })
+}
+
+// xattrsOf does not open the file.
+func (d dir) xattrsOf(file string) (map[string]string, error) {
+	path := procPath(int(d)) + "/" + file
+	list := func(buffer []byte) (int, error) { return unix.Llistxattr(path, buffer) }
+	return readXattrs(list, func(name string, buffer []byte) (int, error) { return unix.Lgetxattr(path, name, buffer) })
+}
+
+func readXattrs(list func([]byte) (int, error), get func(string, []byte) (int, error)) (map[string]string, error) {
+	size, err := list(nil)
 	if err == unix.ENOTSUP || size == 0 {
 		return nil, nil
 	}
 	buffer := make([]byte, xattrMax)
-	size, err = unix.Flistxattr(int(d), buffer)
+	size, err = list(buffer)
 	if err != nil {
 		return nil, err
 	}
@@ -56,7 +68,10 @@ func (d dir) xattrs() (map[string]string, error) {
 		if isLocal(name) {
 			continue
 		}
-		n, err := unix.Fgetxattr(int(d), name, buffer)
+		n, err := get(name, buffer)
+		if err == unix.ENODATA { // the app has just removed it
+			continue
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -72,10 +87,14 @@ func topVersion(d dir) (version, error) {
 		return v, err
 	}
 	all, err := d.xattrs()
+	return asTop(v, all), err
+}
+
+func asTop(v version, attributes map[string]string) version {
 	var sum checksum
-	sum.add(fmt.Appendf(nil, "%q", all))
+	sum.add(fmt.Appendf(nil, "%q", attributes))
 	v.mtime, v.ctime = 0, sum.value()
-	return v, err
+	return v
 }
 
 // namesSum changes when a user or a group of this machine gets a name or another number.
@@ -98,14 +117,19 @@ func unlessDenied(err error) error {
 
 // adopt gives d the owner, the mode and the extended attributes of its twin.
 func (d dir) adopt(twin dir, v version) error {
+	wants, err := twin.xattrs()
+	if err != nil {
+		return err
+	}
+	return d.assume(wants, v)
+}
+
+// assume gives d these extended attributes, and the owner and the mode of a version.
+func (d dir) assume(wants map[string]string, v version) error {
 	if err := unlessDenied(unix.Fchown(int(d), v.user(), v.group())); err != nil {
 		return err
 	}
 	has, err := d.xattrs()
-	if err != nil {
-		return err
-	}
-	wants, err := twin.xattrs()
 	if err != nil {
 		return err
 	}
@@ -135,6 +159,9 @@ func (d dir) adopt(twin dir, v version) error {
 func (d dir) setMode(mode uint32) error { return unlessDenied(unix.Fchmod(int(d), mode)) }
 
 func (d dir) setTime(mtime int64) error {
-	times := []unix.Timespec{{Nsec: unix.UTIME_OMIT}, unix.NsecToTimespec(mtime)}
-	return unlessDenied(unix.UtimesNanoAt(int(d), ".", times, 0))
+	return unlessDenied(unix.UtimesNanoAt(int(d), ".", timesFor(mtime), 0))
+}
+
+func timesFor(mtime int64) []unix.Timespec {
+	return []unix.Timespec{{Nsec: unix.UTIME_OMIT}, unix.NsecToTimespec(mtime)}
 }

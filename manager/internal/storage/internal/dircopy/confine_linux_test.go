@@ -19,14 +19,14 @@ func (p *pair) ask(args ...string) error {
 	defer cancel()
 	near, far := net.Pipe()
 	defer release(near)
-	go func() { _ = Serve(ctx, far, p.sources) }()
+	go func() { _ = Serve(ctx, far, p.sources, nil) }()
 	into, err := resolve(p.target, true)
 	p.must(err)
 	defer into.close()
 	cmd := clientCommand(into)
 	cmd.Args = append(cmd.Args[:len(cmd.Args)-2], args...)
 	f := fetch{site: &site{work: into}, talk: &talk{ctx: ctx, conn: near}, meter: &meter{targets: 1}, question: question{Sources: 1}}
-	return f.runClient(cmd)
+	return f.runClient(cmd, false)
 }
 
 func TestAPeerOnlyReadsAndOnlyTheData(t *testing.T) {

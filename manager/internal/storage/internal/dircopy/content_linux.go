@@ -6,6 +6,8 @@ import (
 	"crypto/sha256"
 	"hash/crc32"
 	"math"
+	"path/filepath"
+	"strings"
 	"sync"
 	"time"
 
@@ -30,7 +32,37 @@ const (
 // mappings are the files that processes could write through memory at one time. Only the first such write sets a ctime.
 type mappings struct {
 	at     time.Time
-	inodes map[int64]bool // without devices, for which overlayfs and Btrfs have two numbers
+	inodes map[int64][]mapping
+}
+
+type mapping struct {
+	pid    int
+	device uint64
+	name   string
+}
+
+// writersOf returns the processes that have mapped a file. On overlayfs and Btrfs, a file has two numbers for its device,
+// so its name counts too.
+func (m mappings) writersOf(path string, v version, device func() uint64) (pids []int) {
+	_, name := split(path)
+	for _, part := range m.inodes[v.inode] {
+		if part.name == strings.ReplaceAll(name, "\n", `\012`) || v.is(linked) || part.device == device() {
+			pids = append(pids, part.pid)
+		}
+	}
+	return pids
+}
+
+// hasClockJumped reports whether somebody has set the clock since the search. The next search is then a new one.
+func (m mappings) hasClockJumped() bool {
+	now := time.Now()
+	if drift := now.Round(0).Sub(m.at.Round(0)) - now.Sub(m.at); drift.Abs() < writeTime/2 {
+		return false
+	}
+	lastMappings.Lock()
+	defer lastMappings.Unlock()
+	lastMappings.mappings = mappings{}
+	return true
 }
 
 var lastMappings struct {
@@ -48,18 +80,19 @@ func recentMappings() mappings {
 }
 
 func findMappings() mappings {
-	m := mappings{at: time.Now(), inodes: map[int64]bool{}}
+	m := mappings{at: time.Now(), inodes: map[int64][]mapping{}}
 	pids, _ := procinfo.All() // without /proc, rsync fails
 	for _, pid := range pids {
-		for _, inode := range procinfo.WritableInodes(pid) { // it may have ended, or be another user's
-			m.inodes[int64(inode)] = true
+		for _, part := range procinfo.WritableMappings(pid) { // it may have ended, or be another user's
+			m.inodes[int64(part.Inode)] = append(m.inodes[int64(part.Inode)], mapping{pid, part.Device, filepath.Base(part.Path)})
 		}
 	}
 	return m
 }
 
 // doubts returns the ways in which a file may change and keep its ctime. One that was mapped after the search has a later ctime.
-func (m mappings) doubts(v version, now time.Time) (traits int64) {
+func (m mappings) doubts(f found, now time.Time) (traits int64) {
+	v := f.version
 	grain := 2 * tick
 	if v.ctime%1e9 == 0 {
 		grain += time.Second // this file system has whole seconds
@@ -67,7 +100,7 @@ func (m mappings) doubts(v version, now time.Time) (traits int64) {
 	if v.ctime >= now.UnixNano()-int64(grain) {
 		traits |= fresh
 	}
-	if v.isRegular() && (m.inodes[v.inode] || v.ctime >= m.at.UnixNano()-int64(writeTime)) {
+	if v.isRegular() && (len(m.writersOf(f.path, v, f.in.device)) > 0 || v.ctime >= m.at.UnixNano()-int64(writeTime)) {
 		traits |= restless
 	}
 	return traits

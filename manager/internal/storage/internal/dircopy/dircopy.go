@@ -32,6 +32,8 @@ type Source struct {
 	TopOnly bool        // copy only the directory itself, as if it were empty
 }
 
+func (s Source) leavesOut(path string, isDir bool) bool { return false }
+
 // Cover is what keeps other users from a directory of the holder. A standby needs it to make the missing parents of its copy.
 // It travels as JSON. The zero value makes public ones.
 type Cover struct {
@@ -77,6 +79,13 @@ type Request struct {
 	Covers     []Cover  // in the same order; a holder of 0.5.0 sends none
 	Last       bool     // the app has ended, and waits for this copy
 	NumericIDs bool     // users and groups keep their numbers, not their names
+
+	// Wish, unless nil, asks for an instant. Only a holder that has offered instants knows that question.
+	Wish *Wish
+	// Heard gets the answer, before any file travels. Its error ends the Fetch.
+	Heard func(Verdict) error
+	// OnlyInstant ends the Fetch with Blurred if a file has changed between the instant and its transfer.
+	OnlyInstant bool
 
 	// Progress, unless nil, gets the bytes received so far. It must not block.
 	Progress func(bytes int64, percent int)

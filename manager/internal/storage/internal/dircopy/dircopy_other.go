@@ -22,13 +22,29 @@ func FindDatabase(context.Context, string) (Database, error) { return Database{}
 func CoverOf(string) (Cover, error) { return Cover{}, Check() }
 
 // Serve refuses like Check.
-func Serve(context.Context, io.ReadWriter, []Source) error { return Check() }
+func Serve(context.Context, io.ReadWriter, []Source, *Camera) error { return Check() }
+
+// Camera takes no instants on this system.
+type Camera struct{}
+
+// NewCamera returns a Camera that does nothing.
+func NewCamera(CameraSettings) *Camera { return &Camera{} }
+
+func (*Camera) MembersChanged(bool) {}
+func (*Camera) Close()              {}
+
+// RemoveOldShadows has nothing to do.
+func RemoveOldShadows(string, []string) {}
 
 // Keeper never has a copy on this system.
 type Keeper struct{}
 
 // Fetched does not occur on this system.
-type Fetched struct{ Database Database }
+type Fetched struct {
+	Database Database
+	Verdict  Verdict
+	Blur     string
+}
 
 // NewKeeper returns a Keeper that refuses to fetch.
 func NewKeeper(policy.App, string) *Keeper { return &Keeper{} }

@@ -24,6 +24,7 @@ const (
 	mounted               // it is a mount point
 	fresh                 // anything may change without a new ctime, because the clock has not ticked since
 	encrypted             // by its file system
+	shadowed              // an instant has it in its shadow
 )
 
 func (v version) exists() bool        { return v.mode != 0 }
@@ -45,12 +46,17 @@ func (v version) sameFile(w version) bool { return v.inode == w.inode && v.look(
 
 func (v version) sameAccess(w version) bool { return v.mode == w.mode && v.owner == w.owner }
 
+// sameState ignores the doubts about a file.
+func (v version) sameState(w version) bool {
+	return v.sameFile(w) && v.sameAccess(w) && v.ctime == w.ctime
+}
+
 // unchangedSince reports whether neither the content nor an attribute can have changed.
 func (v version) unchangedSince(old version) bool {
 	if v.is(restless|fresh) || old.is(restless|fresh) {
 		return false
 	}
-	return v.sameFile(old) && v.sameAccess(old) && v.ctime == old.ctime
+	return v.sameState(old)
 }
 
 // step is what happens next to a name.

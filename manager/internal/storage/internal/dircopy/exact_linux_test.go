@@ -158,7 +158,7 @@ func TestAYoungFileIsComparedAgain(t *testing.T) {
 		v := version{mode: unix.S_IFREG, ctime: now.Add(-c.age).UnixNano(), sum: 1}
 		e := entry{theirs: v, ours: v}
 		last := e
-		last.theirs.traits = mappings{at: now}.doubts(v, now)
+		last.theirs.traits = mappings{at: now}.doubts(found{version: v}, now)
 		e.decide(last)
 		if e.step != c.step || e.origin != copied || e.sumSuffices(last) != c.sumSuffices {
 			t.Errorf("%+v: got %+v", c, e)

@@ -1,7 +1,9 @@
 package dircopy
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -24,6 +26,8 @@ const patience = 25 * time.Second
 // Fetched is a whole copy that is safely on the disk, but not yet in the targets.
 type Fetched struct {
 	Database Database // the first one in the copy
+	Verdict  Verdict  // the answer to the Wish
+	Blur     string   // why the copy is not the instant of the Verdict
 
 	keeper  *Keeper
 	changes []change
@@ -80,6 +84,11 @@ func watch(t *talk, limit time.Duration, fail context.CancelCauseFunc) {
 
 func (k *Keeper) fetchAll(t *talk, r Request, m *meter, result *Fetched) error {
 	k.clean = false
+	if r.Wish != nil {
+		if err := result.ask(t, r); err != nil {
+			return err
+		}
+	}
 	for i, target := range r.Targets {
 		if err := k.register(target.Path); err != nil {
 			return err
@@ -103,7 +112,8 @@ func (k *Keeper) fetchAll(t *talk, r Request, m *meter, result *Fetched) error {
 			site: s, talk: t, meter: m, files: scanner{advance: t.advance},
 			question: question{Source: i, Sources: len(r.Targets), Last: r.Last},
 			unique:   target.Unique, ownStamp: target.OwnStamp, until: target.Until, numericIDs: r.NumericIDs,
-			change: change{Path: target.Path},
+			change:    change{Path: target.Path},
+			isInstant: r.Wish != nil && result.Blur == "", onlyInstant: r.OnlyInstant,
 		}
 		err = f.run(appdata.FilePrefix + string(k.app))
 		s.close()
@@ -111,6 +121,7 @@ func (k *Keeper) fetchAll(t *talk, r Request, m *meter, result *Fetched) error {
 			return about(target.Path, err)
 		}
 		m.finishTarget()
+		result.Blur = cmp.Or(result.Blur, f.blur)
 		result.changes = append(result.changes, f.change)
 		if result.Database == (Database{}) {
 			result.Database = f.database
@@ -124,6 +135,23 @@ func (k *Keeper) fetchAll(t *talk, r Request, m *meter, result *Fetched) error {
 	return err
 }
 
+func (result *Fetched) ask(t *talk, r Request) error {
+	if err := sendJSON(t, instantFrame, *r.Wish); err != nil {
+		return err
+	}
+	body, err := t.expect(instantFrame)
+	if err != nil {
+		return err
+	}
+	if err := json.Unmarshal(body, &result.Verdict); err != nil {
+		return err
+	}
+	if result.Verdict.At == 0 {
+		result.Blur = cmp.Or(result.Verdict.Why, "the owner has no instant")
+	}
+	return r.Heard(result.Verdict)
+}
+
 // fetch is the part of a Fetch for one target.
 type fetch struct {
 	*site
@@ -134,6 +162,11 @@ type fetch struct {
 	unique, ownStamp bool
 	until            policy.Time
 	numericIDs       bool
+
+	isInstant   bool // the list is that of an instant, and no file has differed from it so far
+	onlyInstant bool
+	blur        string // see Fetched
+	differs     string // a file that has not arrived as it was listed
 
 	stirred  bool           // the last listing may lack a renamed file
 	links    map[int64]step // by the holder's inode: all names of a file must be in one run of rsync
@@ -170,6 +203,11 @@ func (f *fetch) run(stampName string) error {
 				return err
 			}
 		}
+		if f.isInstant {
+			if err := f.checkInstant(); err != nil {
+				return err
+			}
+		}
 		// To evade two listings, a file must be renamed during both.
 		again := len(f.vanished) > 0 || f.stirred && pass == 1
 		if !again || pass == passesMax {
@@ -186,6 +224,57 @@ func (f *fetch) run(stampName string) error {
 		return nil
 	}
 	return f.seal()
+}
+
+// checkInstant asks whether the files that came from the data itself are still as at the instant. If not, further passes use
+// the present list.
+func (f *fetch) checkInstant() error {
+	if !f.change.Files {
+		return nil
+	}
+	if err := sendJSON(f.talk, checkFrame, f.questionAbout(true)); err != nil {
+		return err
+	}
+	err := encode(&stream{talk: f.talk}, func(add func(entry) error) error {
+		return f.plan.each(func(e entry) error {
+			if e.step == keep || e.step == remove || e.theirs.is(shadowed) || e.theirs.isDir() {
+				return nil
+			}
+			return add(entry{path: e.path, theirs: e.theirs})
+		})
+	})
+	if err != nil {
+		return err
+	}
+	if err := f.talk.send(endFrame, nil); err != nil {
+		return err
+	}
+	answer, err := f.receiveSummary()
+	moved := cmp.Or(answer.Moved, f.differs)
+	if err != nil || moved == "" {
+		return err
+	}
+	f.isInstant = false
+	f.blur = moved + " has changed between the instant and its transfer. If that goes on, leave it out with copy_except, or raise copy_bandwidth"
+	if f.onlyInstant {
+		return Blurred{f.blur}
+	}
+	return nil
+}
+
+func (f *fetch) questionAbout(instant bool) question {
+	q := f.question
+	q.Instant = instant
+	return q
+}
+
+func (f *fetch) receiveSummary() (s summary, _ error) {
+	body, err := f.talk.expect(summaryFrame)
+	if err != nil {
+		return s, err
+	}
+	err = json.Unmarshal(body, &s)
+	return s, err
 }
 
 // meter estimates the progress. Each target has an equal share.

@@ -30,6 +30,7 @@ type pair struct {
 	testing.TB
 	base, source, target string
 	keeper               *Keeper
+	camera               *Camera
 	sources              []Source
 	request              Request
 	received             int64 // from rsync, in the last fetch
@@ -103,7 +104,7 @@ func (p *pair) fetch() (*Fetched, error) {
 	defer release(near)
 	go func(sources []Source) {
 		defer release(far)
-		if Serve(ctx, far, sources) == nil {
+		if Serve(ctx, far, sources, p.camera) == nil {
 			_, _ = io.WriteString(far, "trailer")
 		}
 	}(p.sources)

@@ -3,7 +3,6 @@ package dircopy
 // How does a standby find out what it must fetch, remove and set aside?
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -66,7 +65,7 @@ func (f *fetch) recordOwnFiles(stampName string) error {
 
 // makePlan asks the holder for its list, and writes the plan that follows from it.
 func (f *fetch) makePlan(plan func(listing producer, add func(entry) error) error) error {
-	if err := sendJSON(f.talk, listFrame, f.question); err != nil {
+	if err := sendJSON(f.talk, listFrame, f.questionAbout(f.isInstant)); err != nil {
 		return err
 	}
 	answer := &stream{talk: f.talk}
@@ -93,12 +92,7 @@ func (f *fetch) makePlan(plan func(listing producer, add func(entry) error) erro
 	if _, err := io.Copy(io.Discard, answer); err != nil {
 		return err
 	}
-	body, err := f.talk.expect(summaryFrame)
-	if err != nil {
-		return err
-	}
-	var s summary
-	err = json.Unmarshal(body, &s)
+	s, err := f.receiveSummary()
 	f.stirred, f.change.TopTime = s.Stirred, s.TopTime
 	return err
 }

@@ -1,6 +1,7 @@
 package dircopy
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -8,18 +9,20 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"time"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/policy/appdata"
 )
 
-// Serve is the holder's end of one Fetch. It changes no file. After an error, the caller must close conn.
-func Serve(ctx context.Context, conn io.ReadWriter, sources []Source) error {
+// Serve is the holder's end of one Fetch. It changes no data. After an error, the caller must close conn.
+func Serve(ctx context.Context, conn io.ReadWriter, sources []Source, camera *Camera) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	t := &talk{ctx: ctx, conn: conn}
 	stop := async.Start(ctx, func(ctx context.Context) { reportProgress(ctx, t) })
-	err := abandonable(ctx, func() error { return answerAll(t, sources) })
+	err := abandonable(ctx, func() error { return answerAll(t, sources, camera) })
 	limit := time.AfterFunc(patience, cancel)
 	defer limit.Stop()
 	stop()
@@ -39,11 +42,19 @@ func reportProgress(ctx context.Context, t *talk) {
 	}
 }
 
-func answerAll(t *talk, sources []Source) error {
+func answerAll(t *talk, sources []Source, camera *Camera) error {
+	var taken *instant
+	defer func() { taken.release() }()
 	for {
 		kind, body, err := t.receive()
 		if err != nil || kind == byeFrame {
 			return err
+		}
+		if kind == instantFrame && taken == nil && camera != nil {
+			if taken, err = answerWish(t, body, sources, camera); err != nil {
+				return err
+			}
+			continue
 		}
 		var q question
 		if json.Unmarshal(body, &q) != nil || q.Source < 0 || q.Source >= q.Sources {
@@ -55,13 +66,35 @@ func answerAll(t *talk, sources []Source) error {
 		if err := Check(); err != nil {
 			return err
 		}
-		if err := sources[q.Source].answer(t, kind, q.Last); err != nil {
+		if q.Instant && (taken == nil || taken.At == 0) {
+			return errBadFrame
+		}
+		if err := sources[q.Source].answer(t, kind, q, taken, camera); err != nil {
 			return err
 		}
 	}
 }
 
-func (s Source) answer(t *talk, kind frameKind, last bool) error {
+func answerWish(t *talk, body []byte, sources []Source, camera *Camera) (*instant, error) {
+	var wish Wish
+	if json.Unmarshal(body, &wish) != nil {
+		return nil, errBadFrame
+	}
+	taken, err := camera.get(t, wish)
+	if err != nil {
+		return nil, err
+	}
+	for _, s := range sources {
+		if taken.At != 0 && taken.lists[s.Path] == nil && !s.TopOnly {
+			return taken, about(s.Path, errors.New("it has appeared after the instant"))
+		}
+	}
+	taken.Why = appdata.Shorten(taken.Why)
+	return taken, sendJSON(t, instantFrame, taken.Verdict)
+}
+
+func (s Source) answer(t *talk, kind frameKind, q question, taken *instant, camera *Camera) error {
+	last := q.Last
 	root, err := resolve(s.Path, false)
 	if err != nil {
 		return about(s.Path, err)
@@ -75,13 +108,65 @@ func (s Source) answer(t *talk, kind frameKind, last bool) error {
 	if s.Seen != nil && !os.SameFile(s.Seen, info) {
 		return about(s.Path, errors.New("another directory has taken its place"))
 	}
-	switch kind {
-	case listFrame:
+	isInstant := q.Instant && !s.TopOnly
+	switch {
+	case kind == listFrame && isInstant:
+		return s.sendListing(t, root, taken.lists[s.Path])
+	case kind == listFrame:
 		return s.sendList(t, root, last, summary{TopTime: info.ModTime().UnixNano()})
-	case rsyncFrame:
+	case kind == rsyncFrame && isInstant:
+		return s.sendShadow(t, taken.shadows.of[s.Path])
+	case kind == rsyncFrame:
 		return s.runDaemon(t, file, last)
+	case kind == checkFrame && q.Instant:
+		return s.check(t, root, camera)
 	}
 	return errBadFrame
+}
+
+func (s Source) sendListing(t *talk, root dir, list *listing) error {
+	if v, err := root.stat(""); err != nil || v.inode != list.inode {
+		return about(s.Path, errors.New("another directory has taken its place"))
+	}
+	if _, err := (&stream{talk: t}).Write(list.entries); err != nil {
+		return err
+	}
+	if err := t.send(endFrame, nil); err != nil {
+		return err
+	}
+	return sendJSON(t, summaryFrame, summary{TopTime: list.topTime})
+}
+
+func (s Source) sendShadow(t *talk, from *shadow) error {
+	root, err := from.root.file(treeName)
+	if err != nil {
+		return fmt.Errorf("can't open the shadow of %s: %w", quote(s.Path), err)
+	}
+	defer release(root)
+	return s.runDaemon(t, root, false)
+}
+
+// check tells the standby whether the quiet files that it has fetched from the data are still as at the instant.
+func (s Source) check(t *talk, root dir, camera *Camera) error {
+	data := tree{root: root}
+	defer data.close()
+	var result summary
+	fetched := &stream{talk: t}
+	err := decode(fetched)(func(e entry) error {
+		now, err := data.stat(e.path)
+		if err == nil && !now.sameData(e.theirs) {
+			result.Moved = quote(filepath.Join(s.Path, e.path))
+			camera.noteMoved(movedFile{inodeOf{s.Path, now.inode}, e.path})
+		}
+		return cmp.Or(about(e.path, err), t.advance())
+	})
+	if err != nil {
+		return err
+	}
+	if _, err := io.Copy(io.Discard, fetched); err != nil {
+		return err
+	}
+	return sendJSON(t, summaryFrame, result)
 }
 
 func (s Source) sendList(t *talk, root dir, last bool, result summary) error {
@@ -115,7 +200,7 @@ func listFiles(t *talk, root dir, last bool, add func(entry) error) (stirred boo
 	}
 	began := time.Now()
 	return walk(root, func(f found) error {
-		f.traits |= mapped.doubts(f.version, began)
+		f.traits |= mapped.doubts(f, began)
 		young := f.ctime > began.UnixNano()-int64(youngAge)
 		if young && forYoung.spend(f.version) || forAll.spend(f.version) {
 			f.sum, _ = files.sum(f.in, f.name) // a wrong sum leaves the file and its error to rsync

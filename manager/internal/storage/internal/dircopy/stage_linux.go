@@ -29,6 +29,15 @@ type order struct {
 	holes int64 // bytes
 }
 
+// route is how one run of rsync gets its files.
+type route struct {
+	step       step
+	fromShadow bool
+}
+
+// The files in the data come first, because they may change. The shadow also has the right attributes for their directories.
+var routes = []route{{transfer, false}, {compare, false}, {transfer, true}, {compare, true}}
+
 func newOrder(work dir) (*order, error) {
 	const name = "order"
 	fd, err := work.open(name, unix.O_CREAT|unix.O_TRUNC|unix.O_RDWR)
@@ -63,14 +72,14 @@ func (f *fetch) fillStage() error {
 			return err
 		}
 	}
-	orders := map[step]*order{}
-	for _, s := range []step{compare, transfer} {
+	orders := map[route]*order{}
+	for _, r := range routes {
 		o, err := newOrder(f.work)
 		if err != nil {
 			return err
 		}
 		defer release(o.file)
-		orders[s] = o
+		orders[r] = o
 	}
 	projects := &mirror{target: &f.target, stage: &f.stage, known: map[string]project{}}
 	if err := f.writeOrders(orders, projects); err != nil {
@@ -79,11 +88,10 @@ func (f *fetch) fillStage() error {
 	if err := projects.mark(); err != nil {
 		return err
 	}
-	if err := f.fetchOrder(orders[transfer], "--ignore-times"); err != nil {
-		return err
-	}
-	if err := f.fetchOrder(orders[compare], "--checksum"); err != nil {
-		return err
+	for _, r := range routes {
+		if err := f.fetchOrder(orders[r], r); err != nil {
+			return err
+		}
 	}
 	f.stage.close() // rsync may have replaced directories
 	if err := projects.sweep(f.talk.ctx); err != nil {
@@ -93,7 +101,7 @@ func (f *fetch) fillStage() error {
 	return f.plan.update(false, func(e *entry) error { return about(e.path, f.noteArrival(e)) })
 }
 
-func (f *fetch) writeOrders(orders map[step]*order, projects *mirror) error {
+func (f *fetch) writeOrders(orders map[route]*order, projects *mirror) error {
 	spares, err := f.spare.root.names()
 	if err != nil {
 		return err
@@ -131,7 +139,7 @@ func (f *fetch) writeOrders(orders map[step]*order, projects *mirror) error {
 		if err := f.talk.advance(); err != nil {
 			return err
 		}
-		return orders[e.step].add(e)
+		return orders[route{e.step, e.theirs.is(shadowed) && f.isInstant}].add(e)
 	})
 	if err != nil {
 		return err
@@ -144,7 +152,7 @@ func (f *fetch) fetchTwin() error {
 	if err := unix.Fchmod(int(f.twin), beforeRsync); err != nil {
 		return err
 	}
-	return f.runClient(clientCommand(f.twin, "--exclude=*"))
+	return f.runClient(clientCommand(f.twin, "--exclude=*"), false)
 }
 
 // lendBasis links an older version of a file into the basis, and returns the step that fits it.
@@ -185,9 +193,13 @@ func (f *fetch) link(from *tree, oldPath, path string) {
 	}
 }
 
-func (f *fetch) fetchOrder(o *order, method string) error {
+func (f *fetch) fetchOrder(o *order, r route) error {
 	if o.count == 0 {
 		return nil
+	}
+	method := "--ignore-times"
+	if r.step == compare {
+		method = "--checksum"
 	}
 	if err := o.paths.Flush(); err != nil {
 		return err
@@ -209,14 +221,14 @@ func (f *fetch) fetchOrder(o *order, method string) error {
 	}
 	cmd := clientCommand(f.stage.root, options...)
 	cmd.Stdin, cmd.ExtraFiles = o.file, []*os.File{basis}
-	return f.runClient(cmd)
+	return f.runClient(cmd, r.fromShadow)
 }
 
-func (f *fetch) runClient(cmd *exec.Cmd) error {
+func (f *fetch) runClient(cmd *exec.Cmd, fromShadow bool) error {
 	if f.numericIDs {
 		cmd.Args = append(cmd.Args, "--numeric-ids")
 	}
-	if err := sendJSON(f.talk, rsyncFrame, f.question); err != nil {
+	if err := sendJSON(f.talk, rsyncFrame, f.questionAbout(fromShadow)); err != nil {
 		return err
 	}
 	failed, broken := rsync{
@@ -245,6 +257,9 @@ func (f *fetch) noteArrival(e *entry) (err error) {
 	if err != nil {
 		return err
 	}
+	if staged.kind() != e.theirs.kind() && wanted {
+		f.differs = quote(e.path)
+	}
 	if staged.kind() != e.theirs.kind() && wanted && len(f.vanished) < vanishedMax {
 		f.vanished[e.theirs.look()] = true
 	}
@@ -260,6 +275,7 @@ func (f *fetch) noteArrival(e *entry) (err error) {
 	}
 	if staged.mode != e.theirs.mode || staged.isRegular() && staged.look() != e.theirs.look() {
 		e.theirs.traits |= fresh // it is not the listed version, which may come back with its directory
+		f.differs = quote(e.path)
 	}
 	if staged.size < e.theirs.size {
 		f.stirred = true // the app may have rotated it

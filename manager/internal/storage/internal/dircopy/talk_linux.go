@@ -26,17 +26,21 @@ const (
 	busyFrame                         // the holder makes progress
 	failureFrame                      // why the holder gives up
 	byeFrame                          // the last frame in each direction
+	instantFrame                      // a Wish, and as the answer a Verdict
+	checkFrame                        // a question, and a stream with the files that came from the data; the answer is a summary
 )
 
 type question struct {
 	Source  int  `json:"source"`
 	Sources int  `json:"sources"`
 	Last    bool `json:"last"`
+	Instant bool `json:"instant,omitempty"` // the list of the instant, or rsync on its shadow
 }
 
 type summary struct {
-	Stirred bool  `json:"stirred"`  // see walk
-	TopTime int64 `json:"top_time"` // the mtime of the top directory
+	Stirred bool   `json:"stirred"`         // see walk
+	TopTime int64  `json:"top_time"`        // the mtime of the top directory
+	Moved   string `json:"moved,omitempty"` // a file of a checkFrame that has changed since the instant
 }
 
 var errBadFrame = errors.New("the other node has sent something unexpected")
@@ -89,7 +93,7 @@ func (t *talk) send(kind frameKind, body []byte) error {
 	})
 }
 
-func sendJSON[T question | summary](t *talk, kind frameKind, value T) error {
+func sendJSON[T question | summary | Wish | Verdict](t *talk, kind frameKind, value T) error {
 	body, err := json.Marshal(value)
 	if err != nil {
 		return err

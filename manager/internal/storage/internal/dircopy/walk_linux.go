@@ -27,6 +27,18 @@ var (
 
 func depthOf(path string) int { return strings.Count(path, "/") + 1 }
 
+func checkCopyable(path string, v version) error {
+	switch {
+	case v.is(mounted):
+		return about(path, errMount)
+	case len(path) > pathMax:
+		return about(path, errTooLong)
+	case depthOf(path) > depthMax:
+		return about(path, errTooDeep)
+	}
+	return nil
+}
+
 // found is a file that a walk has reached.
 type found struct {
 	version
@@ -85,12 +97,9 @@ func (w *walker) child(d dir, name, path string) error {
 	case !v.exists():
 		w.stirred = true
 		return nil
-	case v.is(mounted):
-		return about(path, errMount)
-	case len(path) > pathMax:
-		return about(path, errTooLong)
-	case depthOf(path) > depthMax:
-		return about(path, errTooDeep)
+	}
+	if err := checkCopyable(path, v); err != nil {
+		return err
 	}
 	if err := w.visit(found{v, d, name, path}); err != nil || !v.isDir() {
 		return err

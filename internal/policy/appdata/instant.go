@@ -1,0 +1,101 @@
+package appdata
+
+import (
+	"time"
+
+	"github.com/regent/regent/policy"
+)
+
+// What does a standby do about instants? An instant is what the data would be after kill -9 at one moment.
+// Any other copy of a running app is blurred: its files are from different moments.
+
+// Caution is what decides whether a blurred copy is good enough.
+type Caution struct {
+	Database Database // the first one in the standby's directories
+	Searched bool     // Database describes what they have now
+
+	Waits, Uses bool // the key "database_copies"
+}
+
+func (c Caution) mayHaveDatabase() bool { return c.Database != Database{} || !c.Searched }
+
+// Fill completes a report that says whether its copy is an instant.
+func (c Caution) Fill(r CopyReport) CopyReport {
+	r.Database = c.Database
+	r.Waits = c.mayHaveDatabase() && !c.Uses && (c.Waits || !r.Instant)
+	r.Undecided = r.Waits && !c.Waits && c.Database != Database{}
+	return r
+}
+
+// KeepsInstant reports whether a standby prefers the instant that it has to a newer copy that is blurred.
+// It does not in a move, whose last copy would take too long after an old one.
+func (c Caution) KeepsInstant(own CopyReport, round Round) bool {
+	return own.Instant && c.mayHaveDatabase() && !c.Uses && round.ID == 0
+}
+
+// AreFinal reports whether the app has ended. Its files then stand still, so each whole copy of them is an instant.
+func AreFinal(offered []Entry) bool {
+	for _, e := range offered {
+		if e.Final == 0 && !e.Empty {
+			return false
+		}
+	}
+	return true
+}
+
+// Dated returns the stamp of a copy whose list of files is from this time. That may be before the copy began, because
+// the standbys share an instant. It is 0 if the list is from the begin.
+func Dated(s Stamp, listed policy.Time, isInstant bool) Stamp {
+	if listed == 0 || s.Final != 0 {
+		s.Instant = isInstant
+		return s
+	}
+	shift := policy.Duration(listed.Sub(s.Time))
+	shift = min(max(shift, 1-s.Age), s.Took) // the age stays valid, and no higher than the holder has stamped
+	if !isInstant {
+		shift = min(shift, 0)
+	}
+	s.Age += shift
+	s.Time = s.Time.Add(time.Duration(shift))
+	s.Took -= shift
+	if isInstant {
+		s.Took, s.Instant = 0, true
+	}
+	return s
+}
+
+// Mate is another member of a group on a standby. All members commit the same instant, or none does.
+type Mate struct {
+	Aim     policy.Time // the latest instant that it has begun to fetch
+	Has     policy.Time // the latest one that it has fetched whole
+	Without bool        // it has ended a copy without an instant since this one began
+	Fails   bool        // its copies have begun to fail since then, maybe because the holder is lost
+}
+
+// Muster is what a member does with an instant that it has fetched.
+type Muster int
+
+// The answers of MusterFor, by rank.
+const (
+	Commit Muster = iota
+	AwaitMates
+	FetchAgain
+	GiveUp
+)
+
+// MusterFor takes the mates whose copies worked when this one began. One that fails for long must not stop the others.
+func MusterFor(own policy.Time, mates []Mate) Muster {
+	result := Commit
+	for _, m := range mates {
+		switch {
+		case m.Has == own, m.Without:
+		case m.Fails:
+			result = GiveUp
+		case m.Aim > own:
+			result = max(result, FetchAgain)
+		default:
+			result = max(result, AwaitMates)
+		}
+	}
+	return result
+}

@@ -1,0 +1,101 @@
+package storage
+
+// How do the members of a group commit the same instant on a standby? Each makes its own attempt, and waits for the others.
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/policy/appdata"
+	"github.com/regent/regent/policy"
+)
+
+const (
+	musterEvery = 5 * time.Millisecond
+	hurryEvery  = time.Second
+	// idleMateMax is how long a member waits for a mate that makes no attempt.
+	idleMateMax = 15 * time.Second
+)
+
+// instants is how far a member has got. The Copier's lock guards it.
+type instants struct {
+	aim, has  policy.Time
+	withoutAt time.Duration // when a copy last ended without one
+	hurried   bool          // the next attempt is due now
+}
+
+func (c *Copier) fails() bool {
+	return c.schedule.Fill(c.node.now(), appdata.CopyReport{}).Failure != ""
+}
+
+// workingMates leaves out those whose copies fail.
+func (a *attempt) workingMates() (mates []*Copier) {
+	for _, app := range a.data.Group {
+		mate := a.node.Of(app)
+		mate.mu.Lock()
+		if app != a.app && mate.data.Every > 0 && !mate.fails() {
+			mates = append(mates, mate)
+		}
+		mate.mu.Unlock()
+	}
+	return mates
+}
+
+// aimAt notes the instant that the attempt fetches. Unless its copies fail, the mates fetch it too.
+func (a *attempt) aimAt(at policy.Time) {
+	a.mu.Lock()
+	a.instants.aim = at
+	fails := a.fails()
+	a.mu.Unlock()
+	if !fails {
+		a.hurryMates(at)
+	}
+}
+
+func (a *attempt) hurryMates(at policy.Time) {
+	for _, mate := range a.mates {
+		mate.mu.Lock()
+		if mate.attempt == nil && mate.instants.has != at && mate.instants.withoutAt < a.began {
+			mate.instants.hurried = true
+			mate.wake()
+		}
+		mate.mu.Unlock()
+	}
+}
+
+// awaitMates returns Commit or FetchAgain for an instant that the attempt has fetched.
+func (a *attempt) awaitMates(ctx context.Context, at policy.Time) (appdata.Muster, error) {
+	a.mu.Lock()
+	a.instants.has = at
+	a.mu.Unlock()
+	var hurriedAt time.Time
+	for activeAt := time.Now(); ; {
+		var mates []appdata.Mate
+		for _, mate := range a.mates {
+			mate.mu.Lock()
+			mates = append(mates, appdata.Mate{
+				Aim: mate.instants.aim, Has: mate.instants.has, Without: mate.instants.withoutAt > a.began, Fails: mate.fails(),
+			})
+			if mate.attempt != nil && mate.attempt.source.Holder != "" && mate.instants.has != at {
+				activeAt = time.Now()
+			}
+			mate.mu.Unlock()
+		}
+		muster := appdata.MusterFor(at, mates)
+		if muster == appdata.GiveUp || muster == appdata.AwaitMates && time.Since(activeAt) > idleMateMax {
+			return muster, fmt.Errorf("the group %v is copied as one, and another member has got no copy", a.data.Group)
+		}
+		if muster != appdata.AwaitMates {
+			return muster, nil
+		}
+		if time.Since(hurriedAt) > hurryEvery {
+			hurriedAt = time.Now()
+			a.hurryMates(at)
+		}
+		if !async.Sleep(ctx, musterEvery) {
+			return muster, ctx.Err()
+		}
+	}
+}

@@ -4,6 +4,7 @@ package config
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -13,7 +14,7 @@ import (
 )
 
 // DatabaseCopies says whether an app may fail over to a copy that was made while its database ran.
-// The empty value acts like DatabaseCopiesWait, but says that the user has not chosen.
+// With the empty value, it may if the copy is one instant.
 type DatabaseCopies string
 
 // The values of the key "database_copies".
@@ -22,7 +23,27 @@ const (
 	DatabaseCopiesUse  DatabaseCopies = "use"
 )
 
-const copyEveryMin = 5 * time.Second
+const (
+	copyEveryMin     = 5 * time.Second
+	defaultCopyPause = time.Second
+)
+
+// copyPause does not print the default, because nodes compare their keys with those of older versions.
+func copyPause(a *App) field {
+	f := duration(&a.copyPause, 0).before(func(*decoder, *tree.Value) { a.copyPauseGiven = true })
+	return f.printIfUnset(func() bool { return !a.copyPauseGiven }, "")
+}
+
+// CopyPause returns how long the app may stand still for one copy. With 0, regent takes no instants.
+func (a App) CopyPause() time.Duration {
+	if !a.copyPauseGiven {
+		return defaultCopyPause
+	}
+	return a.copyPause
+}
+
+// AsksForCopyPause reports whether a file gives the app a time in its key "copy_pause".
+func (a App) AsksForCopyPause() bool { return a.copyPause > 0 }
 
 // checkCopies needs App.Local and App.MaxLag.
 func (d *decoder) checkCopies(c *Config) {
@@ -41,7 +62,12 @@ func (d *decoder) checkCopyKeys(c *Config, a App) {
 		d.errorf(at, "%s has copy_bandwidth, but no copy_every", a.Name).Hint = "add copy_every: 1m, or remove copy_bandwidth"
 	case a.CopyEvery == 0 && a.DatabaseCopies != "":
 		d.errorf(at, "%s has database_copies, but no copy_every", a.Name).Hint = "add copy_every: 1m, or remove database_copies"
+	case a.CopyEvery == 0 && a.copyPauseGiven:
+		d.errorf(at, "%s has copy_pause, but no copy_every", a.Name).Hint = "add copy_every: 1m, or remove copy_pause"
 	case a.CopyEvery == 0:
+	case a.copyPause > a.CopyEvery/4:
+		e := d.errorf(d.keyAt(a.Name, "copy_pause", "copy_every"), "%s has copy_pause: %v, so it could stand still for more than a quarter of the time", a.Name, a.copyPause)
+		e.Hint = fmt.Sprintf("lower copy_pause to %v, or raise copy_every", a.CopyEvery/4)
 	case len(a.Data) == 0:
 		d.errorf(at, "%s has copy_every, but no data", a.Name).Hint = "name its directories in data, or remove copy_every. A mount needs no copies"
 	case a.Local && len(c.Specs) > 0:

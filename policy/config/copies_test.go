@@ -65,6 +65,8 @@ func TestCopyKeysWithoutEffectAreRefused(t *testing.T) {
 		"nodes: [n@a], copy_every: 1m":                                 "but no data",
 		"nodes: [n@a], data: /a, copy_every: 4s":                       "5s",
 		"nodes: [n@a], data: /a, copy_bandwidth: 1MB/s":                "but no copy_every",
+		"nodes: [n@a], data: /a, copy_pause: 0s":                       "but no copy_every",
+		"nodes: [n@a], data: /a, copy_every: 1m, copy_pause: 16s":      "lower copy_pause to 15s",
 		"nodes: [n@a], data: /a, database_copies: use":                 "but no copy_every",
 		"nodes: [n@a], data: /a, copy_every: 1m, database_copies: yes": "wait",
 		"nodes: [n@a], data: /a, copy_every: 1m, max_lag: 119s":        "twice as long",
@@ -94,6 +96,18 @@ func TestSomeDataIsRefusedOnlyWithCopies(t *testing.T) {
 		}
 		if err := loadBesideOtherData(keys + ", copy_every: 1m"); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", data, err, want)
+		}
+	}
+}
+
+// A node of 0.5.0 compares the printed keys with its own.
+func TestCopyPauseIsPrintedOnlyIfGiven(t *testing.T) {
+	for keys, want := range map[string]time.Duration{"": time.Second, ", copy_pause: 0s": 0, ", copy_pause: 15s": 15 * time.Second} {
+		c := yamlConfig(t, "apps: {a: {command: [a], nodes: [n@a], data: /a, copy_every: 1m"+keys+"}}")
+		got, again := c.Apps[0].CopyPause(), yamlConfig(t, c.YAML()).Apps[0].CopyPause()
+		_, printed := c.OwnSettings()["apps.a.copy_pause"]
+		if got != want || again != want || printed != (keys != "") {
+			t.Errorf("%q: got %v, and %v after printing, want %v; printed: %v", keys, got, again, want, printed)
 		}
 	}
 }

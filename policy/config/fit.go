@@ -208,6 +208,8 @@ func ruleFor(l leaf) rule {
 		return rule{func(t *taker) bool { return len(t.Data) > 0 }, "apps with data"}
 	case "copy_every":
 		return rule{func(t *taker) bool { return len(t.Data) > 0 && t.isDistributed() }, "apps with data and nodes"}
+	case "copy_pause":
+		return rule{func(t *taker) bool { return t.value("copy_every") != "" && (t.Defined() || t.isService()) }, "apps with copy_every that are not written in Go"}
 	case "copy_bandwidth", "database_copies":
 		return rule{func(t *taker) bool { return t.value("copy_every") != "" }, "apps with copy_every"}
 	}

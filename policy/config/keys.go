@@ -208,6 +208,9 @@ type App struct {
 	freeze      time.Duration // see Config.Freeze
 	freezeGiven bool
 
+	copyPause      time.Duration // see CopyPause
+	copyPauseGiven bool
+
 	entry ownEntry
 	when  restartWhen // until expandRestartWhen
 }
@@ -245,7 +248,8 @@ func (a *App) keys() []key {
 		{"data", storages(&a.Data), "The directories of the app's data, or the volumes of a Compose project. A node whose data is [missing, foreign or old](data.md) does not start the app."},
 		{"copy_every", duration(&a.CopyEvery, copyEveryMin), "regent [copies `data` to the standbys](data.md#how-do-i-keep-copies-on-the-standbys) this often, and in each planned move. The minimum is `5s`."},
 		{"copy_bandwidth", bandwidth(&a.CopyBandwidth), "The limit for the app's copies to all standbys together. By default there is none. Here `MB` is 1000 `kB`, and `MiB` is 1024 `KiB`."},
-		{"database_copies", oneOf(&a.DatabaseCopies, DatabaseCopiesWait, DatabaseCopiesUse), "A copy of a running [database](data.md#can-i-copy-a-database) may not open. `wait`: if the owner is lost, the app waits for it. `use`: the app fails over to such a copy. Without the key the app waits, and regent asks you to choose."},
+		{"copy_pause", copyPause(a), "The app [stands still](data.md#can-i-copy-a-database) for at most this time, so that a copy is one instant of its data. The default is `1s`, and the maximum is a quarter of `copy_every`. With `0s`, regent takes no instants."},
+		{"database_copies", oneOf(&a.DatabaseCopies, DatabaseCopiesWait, DatabaseCopiesUse), "Without the key, a [database](data.md#can-i-copy-a-database) fails over only to a copy that is one instant. `wait`: if the owner is lost, the app always waits for it. `use`: the app fails over to any copy, which may not open."},
 		{"max_lag", maxLag(a), "A copy of `data` is old if it is more than this time behind the owner. The default is `15m`, or three times `copy_every` if that is longer. The minimum is `5s`, or twice `copy_every`."},
 		{"disposable", storages(&a.Disposable), "The volumes and bind mounts of a Compose project whose content may be lost in a move."},
 		{"env", variables(&a.Env), "Environment variables."},

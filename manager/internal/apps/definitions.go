@@ -83,5 +83,6 @@ func (d Definitions) Configs() (all []machine.AppConfig) {
 
 // of returns the definition of one app. The Nonce is that of the node's run, if the node runs already.
 func (d Definitions) of(app config.App, id policy.Nonce) workload.Definition {
-	return workload.Definition{App: app, Config: d.Config, InGo: d.InGo[string(app.Name)], NodeRun: id}
+	groupInGo := slices.ContainsFunc(d.Config.Together(app.Name), func(member policy.App) bool { return d.InGo[string(member)] != nil })
+	return workload.Definition{App: app, Config: d.Config, InGo: d.InGo[string(app.Name)], GroupInGo: groupInGo, NodeRun: id}
 }

@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"slices"
 	"time"
 
 	"github.com/regent/regent/manager/internal/storage"
@@ -43,11 +44,27 @@ func (b copyBar) Take(h Host, i *run.Instance, s run.Start) (func() error, error
 // Copied describes the app's data for its watch and its copies.
 func (w Workload) Copied() storage.Data {
 	d := w.def
+	group, pauseMax := d.copiedTogether()
 	return storage.Data{
 		Dirs: w.VisibleData(), IsJob: d.Schedule.IsSet(),
 		Every: d.CopyEvery, Bandwidth: int64(d.CopyBandwidth), Databases: d.DatabaseCopies,
-		Group: []policy.App{d.Name}, PauseMax: time.Second,
+		Group: group, PauseMax: pauseMax, InProcess: d.InGo != nil || d.GroupInGo,
 		NumericIDs: d.Compose != "", // the users of a container are not those of its machine
 		MakeVolume: w.MakeVolume, Check: d.checkCopied, KeepsNumbers: (&ownerRule{def: d}).keepsNumbers,
 	}
+}
+
+// copiedTogether returns the apps whose data is in one instant, and the least of their pauses. A job is copied alone.
+func (d Definition) copiedTogether() (group []policy.App, pauseMax time.Duration) {
+	group, pauseMax = []policy.App{d.Name}, d.CopyPause()
+	if d.Schedule.IsSet() || d.CopyEvery == 0 {
+		return group, pauseMax
+	}
+	for _, name := range d.Config.Together(d.Name) {
+		if other, ok := d.Config.App(name); ok && name != d.Name && other.CopyEvery > 0 && !other.Schedule.IsSet() {
+			group, pauseMax = append(group, name), min(pauseMax, other.CopyPause())
+		}
+	}
+	slices.Sort(group)
+	return group, pauseMax
 }

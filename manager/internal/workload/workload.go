@@ -17,12 +17,13 @@ import (
 type Definition struct {
 	config.App
 
-	Config  *config.Config         // has the app's group
-	InGo    func() run.Application // nil: the node's program has not registered the app
-	NodeRun policy.Nonce           // empty: this process is no running node
-	Runs    bool                   // the app runs on this node, so its mounts are there
-	Hurry   bool                   // somebody waits for Problems, so a slow daemon counts as a problem
-	Routine bool                   // the node repeats this look by itself, so costly answers of the last minute may be used again
+	Config    *config.Config         // has the app's group
+	InGo      func() run.Application // nil: the node's program has not registered the app
+	GroupInGo bool                   // the node's program has registered a member of the app's group
+	NodeRun   policy.Nonce           // empty: this process is no running node
+	Runs      bool                   // the app runs on this node, so its mounts are there
+	Hurry     bool                   // somebody waits for Problems, so a slow daemon counts as a problem
+	Routine   bool                   // the node repeats this look by itself, so costly answers of the last minute may be used again
 
 	NodeDir     string   // the node's data directory; may be empty
 	SecretFiles []string // further files of the node that no copy may include
@@ -69,6 +70,9 @@ func (w Workload) Refusal() error {
 	}
 	if _, ok := w.body.(inGo); ok && w.def.AsksForFreeze() {
 		return fmt.Errorf("app %s is written in Go, so it can't be frozen. Remove its key freeze", w.def.Name)
+	}
+	if _, ok := w.body.(inGo); ok && w.def.AsksForCopyPause() {
+		return fmt.Errorf("app %s is written in Go, so it can't be paused. Remove its key copy_pause", w.def.Name)
 	}
 	return nil
 }

@@ -44,11 +44,14 @@ type Camera struct {
 	epoch atomic.Int64 // an instant of an earlier one is not shared
 	idle  atomic.Bool  // no member of the group runs
 
+	onStep func() // for tests; it is called for each file and each piece that a take reads
+
 	turn      chan struct{} // has a value while somebody uses the next fields
 	latest    *instant      // it may be a failure
 	shadows   *shadows
 	pauses    appdata.Pauses
 	lastPause time.Duration
+	serial    int                   // of the latest pass of any take
 	speed     float64               // of reading a busy file, in bytes per second
 	tooLarge  map[inodeOf]time.Time // the files that have lately changed faster than a pause could read them
 
@@ -140,9 +143,13 @@ func (i *instant) release() {
 // takeNew needs the turn.
 func (c *Camera) takeNew(t *talk) *instant {
 	c.latest = nil // the take changes its shadow
+	c.idle.Store(false)
 	result := &instant{began: time.Now(), epoch: c.epoch.Load()}
 	advance := func() error {
 		c.steps.Add(1)
+		if c.onStep != nil {
+			c.onStep()
+		}
 		return t.advance()
 	}
 	scene, err := c.Scene(t.ctx)
@@ -153,6 +160,7 @@ func (c *Camera) takeNew(t *talk) *instant {
 	if err == nil {
 		result.shadows = c.shadows
 		err = (&take{Camera: c, scene: scene, ctx: t.ctx, advance: advance}).run(result)
+		c.shadows.expires = time.Now().Add(retention(scene.Every))
 	}
 	if err != nil {
 		result.Verdict = Verdict{Why: err.Error()}
@@ -177,7 +185,6 @@ func (c *Camera) prepareShadows(ctx context.Context, scene Scene, advance func()
 		c.shadows = newShadows(c.Dir, scene)
 		go c.guard(c.shadows)
 	}
-	c.shadows.expires = time.Now().Add(retention(scene.Every))
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, file := range c.moved {
@@ -200,23 +207,24 @@ func (c *Camera) dropShadows() {
 
 // guard removes shadows that nobody needs, or whose room the app may need. A take looks at the room itself.
 func (c *Camera) guard(s *shadows) {
-	for gone := false; !gone; {
-		time.Sleep(250 * time.Millisecond)
+	const often, seldom = 250 * time.Millisecond, 2 * time.Second
+	for pause := often; !async.ReceiveWithin(context.Background(), s.gone, pause); {
 		c.turn <- struct{}{}
-		if c.shadows == s && (c.idle.Load() || time.Now().After(s.expires) || s.lackRoom()) {
+		hasYielded, takesRoom := s.yieldRoom()
+		if c.shadows == s && (hasYielded || c.idle.Load() || time.Now().After(s.expires)) {
 			c.dropShadows()
 		}
-		gone = c.shadows != s
 		<-c.turn
+		pause = seldom
+		if takesRoom {
+			pause = often
+		}
 	}
 }
 
-// Close removes the shadows, unless a take is under way. Then they go soon after it.
+// Close removes the shadows that no standby reads. It waits for a take.
 func (c *Camera) Close() {
-	c.MembersChanged(false)
-	if !c.tryTurn() {
-		return
-	}
+	c.turn <- struct{}{}
 	defer func() { <-c.turn }()
 	if c.shadows != nil {
 		c.dropShadows()

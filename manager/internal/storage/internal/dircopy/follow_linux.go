@@ -17,13 +17,13 @@ import (
 // follow brings the shadow of one file up to date.
 func (t *take) follow(v *view, it item, p *pass) error {
 	f := v.files[it.inode]
-	if f != nil && f.pass == t.passes { // under another name
+	if f != nil && f.pass == t.serial { // under another name
 		return nil
 	}
 	isDoubted := t.doubts(v, it)
 	from := f.startFor(it.version, isDoubted)
 	if f != nil {
-		f.pass = t.passes
+		f.pass = t.serial
 		f.closeLater()
 	}
 	if from < 0 {
@@ -108,7 +108,7 @@ func (t *take) adopt(v *view, it item, file *os.File) (*busyFile, error) {
 	if err := v.store.unlink(nameOf(it.inode)); err != nil {
 		return nil, err
 	}
-	f := &busyFile{sums: map[int64]uint64{}, pass: t.passes, doubted: true}
+	f := &busyFile{sums: map[int64]uint64{}, pass: t.serial, doubted: true}
 	v.files[it.inode] = f
 	return f, nil
 }
@@ -124,9 +124,7 @@ func (t *take) admit(v *view, path string, bytes int64) error {
 	if err == nil {
 		return nil
 	}
-	for inode := range v.files {
-		v.forget(inode)
-	}
+	v.forgetAll()
 	return fmt.Errorf(noRoomText, quote(path), err)
 }
 

@@ -31,6 +31,7 @@ type pair struct {
 	base, source, target string
 	keeper               *Keeper
 	camera               *Camera
+	calmAt               time.Time // see calm
 	sources              []Source
 	request              Request
 	received             int64 // from rsync, in the last fetch
@@ -96,6 +97,11 @@ func (p *pair) fetch() (*Fetched, error) {
 	lastMappings.Lock()
 	lastMappings.mappings = findMappings()
 	lastMappings.at = lastMappings.at.Add(writeTime) // otherwise all files of a test are restless, and always compared
+	if p.camera != nil && p.calmAt.IsZero() {
+		lastMappings.at = time.Now()
+	} else if p.camera != nil {
+		lastMappings.at = p.calmAt.Add(writeTime)
+	}
 	lastMappings.Unlock()
 
 	ctx, cancel := context.WithCancel(p.Context())

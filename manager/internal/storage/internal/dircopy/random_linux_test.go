@@ -133,6 +133,8 @@ func TestRandomChanges(t *testing.T) {
 				withDisks(t, first, second, func(p *pair) {
 					// The stage inherits this, and must not pass it on.
 					p.must(unix.Setxattr(p.base+"/b", defaultACL, acl(7, 7), 0))
+					p.withCamera()
+					wish := p.request.Wish
 					for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
 						random := rand.New(rand.NewPCG(seed, uint64(i+len(second))))
 						for round := 1; round <= rounds && !t.Failed(); round++ {
@@ -141,8 +143,18 @@ func TestRandomChanges(t *testing.T) {
 								vandal{random, p.source}.change()
 							}
 							time.Sleep(3 * tick)
+							// The files come from a present list, from the shadow of an instant, or partly from each.
+							p.request.Wish = pick(vandal{Rand: random}, nil, wish)
+							if random.IntN(2) == 0 {
+								p.calm()
+								vandal{random, p.source}.change()
+								time.Sleep(3 * tick)
+							}
 							old := p.describe(p.target)
 							f := p.fetched()
+							if f.Blur != "" {
+								t.Error(f.Blur)
+							}
 							p.expect(p.target, old)
 							p.must(p.commit(f, fmt.Sprint(round)))
 							p.must(p.keeper.Tidy(t.Context()))
@@ -150,6 +162,7 @@ func TestRandomChanges(t *testing.T) {
 							p.expectAside()
 							if round%3 == 0 {
 								p.swapRoles()
+								p.camera.Close()
 							}
 						}
 						p.sh(`find "$S" -mindepth 1 -maxdepth 1 ! -name '.regent-*' -exec rm -r {} +`)

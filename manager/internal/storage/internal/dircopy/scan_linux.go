@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/regent/regent/internal/policy/appdata"
 )
 
@@ -145,11 +147,13 @@ func (v *view) scanItem(d dir, name string, it *item) (err error) {
 		}
 		return v.scanDir(sub, it.path)
 	case !it.isBusy:
-	case it.isRegular():
-		it.attributes, err = d.xattrsOf(name)
-		v.busy = append(v.busy, *it)
-	case it.hasContent():
+		return nil
+	}
+	if it.attributes, err = d.xattrsOf(name); err == nil && it.kind() == unix.S_IFLNK {
 		it.link, err = d.readlink(name)
+	}
+	if it.isRegular() {
+		v.busy = append(v.busy, *it)
 	}
 	return about(it.path, unlessGone(err))
 }
@@ -332,7 +336,7 @@ func (s *survey) list(it item) error {
 	}
 	if it.isBusy {
 		listed.traits |= shadowed
-		if !it.isRegular() { // it is young. Besides, the shadow lacks the extended attributes of a link
+		if !it.isRegular() { // it is young
 			listed.traits |= fresh
 		}
 		s.kept = append(append(s.kept, s.above...), it)

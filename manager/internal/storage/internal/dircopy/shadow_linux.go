@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/policy/appdata"
 )
 
@@ -23,6 +24,7 @@ const (
 	shadowPrefix = appdata.FilePrefix + "shadow."
 	storeName    = "files"
 	treeName     = "tree"
+	oddPrefix    = "odd."
 )
 
 // ownShadows has the names of the shadows that this process uses. Any other one is left from an earlier run.
@@ -33,10 +35,13 @@ type shadows struct {
 	of      map[string]*shadow // by the path of the source
 	users   atomic.Int64       // the camera, and each standby
 	expires time.Time
+
+	mu   sync.Mutex    // keeps the guard away from the removal
+	gone chan struct{} // is closed then
 }
 
 func newShadows(spare string, scene Scene) *shadows {
-	all := &shadows{of: map[string]*shadow{}}
+	all := &shadows{of: map[string]*shadow{}, gone: make(chan struct{})}
 	all.users.Store(1)
 	for _, source := range scene.Sources {
 		all.of[source.Path] = &shadow{
@@ -65,19 +70,31 @@ func (all *shadows) fit(scene Scene) bool {
 	return len(all.of) == len(scene.Sources)
 }
 
-func (all *shadows) lackRoom() bool {
+// yieldRoom empties the shadows if the app has taken a part of the disk's reserve. A standby that reads them gets no instant.
+func (all *shadows) yieldRoom() (hasYielded, takesRoom bool) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
 	for _, s := range all.of {
-		if s.bytes > trifle.bytes && roomOf(s.store).admit(amount{bytes: 1}) != nil {
-			return true
+		if s.bytes <= trifle.bytes || async.Closed(all.gone) {
+			continue
+		}
+		takesRoom = true
+		if roomOf(s.store).admit(amount{bytes: 1}) != nil {
+			_ = s.clearTree() // the removal tries again
+			s.forgetAll()
+			hasYielded = true
 		}
 	}
-	return false
+	return hasYielded, takesRoom
 }
 
 func (all *shadows) release() {
 	if all.users.Add(-1) > 0 {
 		return
 	}
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	close(all.gone)
 	for _, s := range all.of {
 		s.remove()
 	}
@@ -86,9 +103,10 @@ func (all *shadows) release() {
 // shadow belongs to one directory of the data.
 type shadow struct {
 	path, spare       string
-	name              string // in home
-	home, root, store dir    // noDir until a file is busy
-	bytes             int64  // that its files take
+	name              string   // in home
+	home, root, store dir      // noDir until a file is busy
+	bytes             int64    // that its files take
+	odd               []string // the names in the store that are no regular files
 
 	files    map[int64]*busyFile
 	wanted   map[int64]time.Time  // files that a take or a transfer has missed, and when
@@ -152,6 +170,7 @@ func (s *shadow) openIn(home dir) error {
 		ownShadows.Delete(name)
 		return err
 	}
+	_ = unix.Fremovexattr(int(root), defaultACL) // most directories inherit none
 	store, err := root.make(storeName)
 	if err != nil {
 		root.close()
@@ -213,6 +232,12 @@ func (s *shadow) forget(inode int64) {
 	}
 }
 
+func (s *shadow) forgetAll() {
+	for inode := range s.files {
+		s.forget(inode)
+	}
+}
+
 // prune forgets what has been quiet for long. A large file that has only grown is not likely to change again.
 func (s *shadow) prune(every time.Duration) {
 	old := time.Now().Add(-retention(every))
@@ -239,6 +264,12 @@ func (s *shadow) clearTree() error {
 	if s.root == noDir {
 		return nil
 	}
+	for _, name := range s.odd {
+		if err := s.store.unlink(name); err != nil {
+			return err
+		}
+	}
+	s.odd = nil
 	return s.root.removeAll(context.Background(), treeName)
 }
 
@@ -251,10 +282,13 @@ func (s *shadow) buildTree(items []item) error {
 	defer root.close()
 	t := tree{root: root, create: true}
 	defer t.close()
+	placed := map[int64]bool{}
 	for _, it := range items[1:] {
 		d, name, err := t.parent(it.path)
-		if err == nil {
-			err = s.place(d, name, it)
+		if err == nil && it.isDir() {
+			err = unix.Mkdirat(int(d), name, 0o700)
+		} else if err == nil {
+			err = s.place(d, name, it, placed)
 		}
 		if err != nil {
 			return about(it.path, err)
@@ -275,35 +309,55 @@ func (s *shadow) buildTree(items []item) error {
 	return nil
 }
 
-func (s *shadow) place(d dir, name string, it item) (err error) {
-	switch {
-	case it.isDir():
-		return unix.Mkdirat(int(d), name, 0o700)
-	case it.isRegular():
-		if err := unix.Linkat(int(s.store), nameOf(it.inode), int(d), name, 0); err != nil {
+// place links a file into the tree. Only regular files stay in the store.
+func (s *shadow) place(d dir, name string, it item, placed map[int64]bool) error {
+	stored := nameOf(it.inode)
+	if !it.isRegular() {
+		stored = oddPrefix + stored
+	}
+	if !placed[it.inode] {
+		placed[it.inode] = true
+		if err := s.prepare(stored, it); err != nil {
 			return err
 		}
-		fd, err := d.open(name, unix.O_RDONLY)
+	}
+	return unix.Linkat(int(s.store), stored, int(d), name, 0)
+}
+
+// prepare gives a file of the store the attributes of an item. It makes a link, a pipe or a socket anew.
+func (s *shadow) prepare(name string, it item) (err error) {
+	if it.isRegular() {
+		fd, err := s.store.open(name, unix.O_RDONLY)
 		if err != nil {
 			return err
 		}
 		defer dir(fd).close()
 		return dir(fd).imitate(it)
-	case it.kind() == unix.S_IFLNK:
-		err = unix.Symlinkat(it.link, int(d), name)
-	default:
-		err = unix.Mknodat(int(d), name, uint32(it.mode), 0)
-		if err == nil {
-			err = unix.Fchmodat(int(d), name, it.permissions(), 0) // the umask has cut them
-		}
+	}
+	s.odd = append(s.odd, name)
+	isLink := it.kind() == unix.S_IFLNK
+	if isLink {
+		err = unix.Symlinkat(it.link, int(s.store), name)
+	} else {
+		err = unix.Mknodat(int(s.store), name, uint32(it.mode), 0)
 	}
 	if err != nil {
 		return err
 	}
-	if err := unlessDenied(unix.Fchownat(int(d), name, it.user(), it.group(), unix.AT_SYMLINK_NOFOLLOW)); err != nil {
+	if err := unlessDenied(unix.Fchownat(int(s.store), name, it.user(), it.group(), unix.AT_SYMLINK_NOFOLLOW)); err != nil {
 		return err
 	}
-	return unix.UtimesNanoAt(int(d), name, timesFor(it.mtime), unix.AT_SYMLINK_NOFOLLOW)
+	for attribute, value := range it.attributes {
+		if err := unlessDenied(unix.Lsetxattr(procPath(int(s.store))+"/"+name, attribute, []byte(value), 0)); err != nil {
+			return err
+		}
+	}
+	if !isLink {
+		if err := unix.Fchmodat(int(s.store), name, it.permissions(), 0); err != nil {
+			return err
+		}
+	}
+	return unix.UtimesNanoAt(int(s.store), name, timesFor(it.mtime), unix.AT_SYMLINK_NOFOLLOW)
 }
 
 // imitate gives an open file or directory the attributes of an item.

@@ -338,6 +338,7 @@ func (t *take) pause(limit time.Duration, live pass, result *instant) (took time
 
 func (t *take) pass() (p pass, err error) {
 	t.passes++
+	t.serial++
 	p.began = time.Now()
 	var first []map[string]*scannedDir
 	for _, v := range t.views {
@@ -396,7 +397,7 @@ func (t *take) finish(p pass, result *instant) (missed string, err error) {
 	lists := map[string]*listing{}
 	var surveys []*survey
 	for _, v := range t.views {
-		list, s, err := v.walk(t.passes)
+		list, s, err := v.walk(t.serial)
 		if err != nil {
 			return "", about(v.source.Path, err)
 		}
@@ -428,6 +429,7 @@ func (t *take) finish(p pass, result *instant) (missed string, err error) {
 			err = s.buildTree(s.kept)
 		}
 		if err != nil {
+			s.forgetAll() // somebody may have removed a part
 			return "", fmt.Errorf("can't keep a shadow of %s: %w", quote(s.source.Path), err)
 		}
 	}

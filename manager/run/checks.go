@@ -22,6 +22,7 @@ import (
 	"unicode"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/manager/internal/pause"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
 )
@@ -72,7 +73,7 @@ func (i *Instance) awaitReady(ctx context.Context, c policy.Check, probe Probe) 
 	if c.Notify {
 		i.showCheck("not ready: the app has not sent READY=1")
 	}
-	for err := range Attempts(ctx, c, probe) {
+	for err := range attempts(ctx, c, probe, pause.Of(i.ending).Check) {
 		if err == nil {
 			i.showCheck("")
 			close(i.started)
@@ -85,7 +86,14 @@ func (i *Instance) awaitReady(ctx context.Context, c policy.Check, probe Probe) 
 
 func (i *Instance) watchHealth(ctx context.Context, c policy.Checks, probe Probe) {
 	health, began := policy.Health{}, time.Now()
-	for err := range Attempts(ctx, c.Health, probe) {
+	pauses := pause.Of(i.ending)
+	paused := pauses.Total()
+	for err := range attempts(ctx, c.Health, probe, pauses.Check) {
+		total := pauses.Total()
+		if !health.Passed { // pauses don't use up the time until the first check passes
+			began = began.Add(total - paused)
+		}
+		paused = total
 		if i.sitOut(ctx) { // the app gets the time of a start again, but no ready check runs
 			health, began, c.StartTimeout, c.Ready = policy.Health{}, time.Now(), c.StartLimit(), policy.Check{}
 			continue
@@ -131,11 +139,19 @@ func (i *Instance) StartExtension() time.Duration { return time.Duration(i.start
 
 // Attempts yields the result of one attempt after the other, until ctx ends.
 func Attempts(ctx context.Context, c policy.Check, probe Probe) iter.Seq[error] {
+	return attempts(ctx, c, probe, func(_ context.Context, attempt func() error) error { return attempt() })
+}
+
+// attempts lets try() make each attempt, perhaps more than once.
+func attempts(ctx context.Context, c policy.Check, probe Probe, try func(context.Context, func() error) error) iter.Seq[error] {
+	attempt := func() error {
+		limited, cancel := context.WithTimeout(ctx, c.Timeout)
+		defer cancel()
+		return probe(limited)
+	}
 	return func(yield func(error) bool) {
 		for ctx.Err() == nil {
-			limited, cancel := context.WithTimeout(ctx, c.Timeout)
-			err := probe(limited)
-			cancel()
+			err := try(ctx, attempt)
 			if e, ok := errors.AsType[net.Error](err); ok && e.Timeout() {
 				err = fmt.Errorf("no answer within the timeout (%v)", c.Timeout)
 			}

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/manager/internal/pause"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
 )
@@ -196,6 +197,7 @@ func Launch(stopTimeout time.Duration, runApp func(*Instance) (Result, error)) *
 	i.endChecks, i.replaced = func() {}, make(chan string, 1)
 	i.launched, i.extended = time.Now(), make(chan struct{}, 1)
 	i.ending, i.end = context.WithCancelCause(context.Background())
+	i.ending = pause.With(i.ending)
 	context.AfterFunc(i.ending, func() {
 		if slow := i.onSlowStop.Load(); slow != nil && i.stopIsPlanned() && !async.ReceiveWithin(context.Background(), i.gone, time.Second) {
 			go (*slow)()

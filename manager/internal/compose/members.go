@@ -208,6 +208,10 @@ func (ms *members) report(now time.Time, runs func(Container) bool) (r Report) {
 		if m.downText(now) != "" {
 			r.AllRun, r.OnlySidecars = false, r.OnlySidecars && ms.isRestlessSidecar(m, now)
 		}
+		if m.Healthcheck.isSet() {
+			timeout := cmp.Or(m.Healthcheck.Timeout, 30*time.Second)
+			r.CheckTimeout = min(cmp.Or(r.CheckTimeout, timeout), timeout)
+		}
 		if m.isChecked() {
 			r.StartTime, r.FirstCheck = r.StartTime+m.Healthcheck.verdictMax(), max(r.FirstCheck, cmp.Or(m.Healthcheck.Interval, 30*time.Second))
 		}

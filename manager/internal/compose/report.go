@@ -24,6 +24,8 @@ type Report struct {
 	StartTime  time.Duration // how long the healthchecks may take
 	FirstCheck time.Duration // how long Docker waits before the last of the first healthchecks
 
+	CheckTimeout time.Duration // the shortest timeout of a healthcheck; 0: there is none
+
 	Down         string // names a service that has failed, and is not back yet
 	OnlySidecars bool   // only sidecars that restart again and again are down, so the app's own health check goes on
 	Unhealthy    string // the service whose healthcheck ends the app

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/regent/regent/manager/internal/pause"
 	"github.com/regent/regent/manager/internal/storage"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/policy"
@@ -34,7 +35,9 @@ func (b copyBar) Take(h Host, i *run.Instance, s run.Start) (func() error, error
 	if h.Copies == nil {
 		return nil, nil
 	}
-	release, err := h.Copies.Of(policy.App(b)).Hold(i.Ending(), s.App, nil)
+	writer := pause.Of(i.Ending())
+	writer.Want()
+	release, err := h.Copies.Of(policy.App(b)).Hold(i.Ending(), s.App, writer)
 	return func() error {
 		release()
 		return nil

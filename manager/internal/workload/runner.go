@@ -3,12 +3,14 @@ package workload
 import (
 	"cmp"
 	"context"
+	"errors"
 	"log/slog"
 	"slices"
 	"time"
 
 	"github.com/regent/regent/manager/internal/guard"
 	"github.com/regent/regent/manager/internal/keys"
+	"github.com/regent/regent/manager/internal/pause"
 	"github.com/regent/regent/manager/internal/storage"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/applog"
@@ -66,8 +68,12 @@ type site struct {
 
 // Arrange takes the resources in their order, until one fails. The result releases them in reverse.
 func (s *site) Arrange(i *run.Instance, start run.Start) (_ func() error, err error) {
-	if _, onlyResources := bodyOf(s.def).(none); onlyResources {
+	switch bodyOf(s.def).(type) {
+	case none:
 		i.AllowFreeze(nil)
+		pause.Of(i.Ending()).Attach(s.def.withoutProcesses())
+	case inGo:
+		pause.Of(i.Ending()).Attach(pause.Refusal{Why: errors.New("it is written in Go")})
 	}
 	if s.cleanup == nil {
 		i.AllowCleanup() // all releases wait for this, and the node allows no cleanup that it does not know
@@ -91,6 +97,14 @@ func (s *site) Arrange(i *run.Instance, start run.Start) (_ func() error, err er
 		}
 		return first
 	}, err
+}
+
+// withoutProcesses lets an app that only holds resources take part in the pauses of its group, if it has a check to shield.
+func (d Definition) withoutProcesses() pause.Target {
+	if d.Checks.Ready.IsSet() || d.Checks.Health.IsSet() {
+		return pause.NoProcesses{}
+	}
+	return pause.Refusal{Why: errors.New("it has no process")}
 }
 
 // Retry runs a failed cleanup command again.

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"syscall"
+	"time"
 
 	"github.com/regent/regent/internal/procinfo"
 	"github.com/regent/regent/manager/internal/compose"
@@ -40,7 +41,9 @@ type body interface {
 	// processes returns those of the app.
 	processes(*child) []int
 	// freezer returns nil if the app can't be frozen on this machine.
-	freezer(*child) run.Freezer
+	freezer(c *child, hasPauses bool) run.Freezer
+	// lid returns the cgroup that a pause freezes.
+	lid(*run.Instance, *child) (dir string, _ pauseLimit)
 
 	// leftProcesses and stillStops are about the app's other processes, after the child has ended by itself or by a stop.
 	leftProcesses(*child) bool
@@ -48,6 +51,9 @@ type body interface {
 	// stopError returns why the app was killed in a stop, if the child has told.
 	stopError(*os.ProcessState) error
 }
+
+// pauseLimit is the method Max of a pause.Target.
+type pauseLimit func() (time.Duration, error)
 
 // body is the one place that tells the kinds of a command apart.
 func (c Command) body() body {

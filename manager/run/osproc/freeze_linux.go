@@ -15,22 +15,29 @@ import (
 	"github.com/regent/regent/manager/run/samehost"
 )
 
-func (programBody) freezer(c *child) run.Freezer {
-	if box := icebox.Box(c.group.Cgroup); box.Works() {
-		return programFreezer{box, c.group.PGID}
+func (programBody) freezer(c *child, hasPauses bool) run.Freezer {
+	box := icebox.Box(c.group.Cgroup)
+	switch {
+	case !box.Works():
+		return nil
+	case hasPauses: // they freeze and thaw the cgroup itself, so the box must be below it
+		return programFreezer{icebox.Slice(box), box, c.group.PGID}
 	}
-	return nil
+	return programFreezer{box, box, c.group.PGID}
 }
 
 // programFreezer freezes the cgroup of a command.
 type programFreezer struct {
-	icebox.Box
-	group int
+	run.Freezer
+	cgroup icebox.Box
+	group  int
 }
+
+func (f programFreezer) Processes() []int { return f.cgroup.Processes() }
 
 // Freeze must reach all that a kill would reach.
 func (f programFreezer) Freeze(ctx context.Context) error {
-	if err := f.Box.Freeze(ctx); err != nil {
+	if err := f.Freezer.Freeze(ctx); err != nil {
 		return err
 	}
 	members, err := samehost.Members(f.group)
@@ -43,7 +50,7 @@ func (f programFreezer) Freeze(ctx context.Context) error {
 	return err
 }
 
-func (b unitBody) freezer(*child) run.Freezer {
+func (b unitBody) freezer(*child, bool) run.Freezer {
 	if b.Kind != DaemonUnit || !systemdHasFreezer() {
 		return nil
 	}
@@ -87,7 +94,7 @@ func (f unitFreezer) Thaw() error {
 	return f.Slice.Thaw()
 }
 
-func (b projectBody) freezer(*child) run.Freezer {
+func (b projectBody) freezer(*child, bool) run.Freezer {
 	if !systemdHasFreezer() {
 		return nil
 	}

@@ -4,9 +4,11 @@ package osproc
 
 import (
 	"context"
+	"errors"
 	"os"
 	"syscall"
 
+	"github.com/regent/regent/manager/internal/pause"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/samehost"
 )
@@ -48,6 +50,12 @@ func setDeathSignal(*syscall.SysProcAttr) {}
 
 func checkFilesLimit(int) error { return nil }
 
-func (programBody) freezer(*child) run.Freezer { return nil }
+func (programBody) freezer(*child, bool) run.Freezer { return nil }
 
-func (viaStandIn) freezer(*child) run.Freezer { return nil }
+func (viaStandIn) freezer(*child, bool) run.Freezer { return nil }
+
+func (Command) lid(*run.Instance, *child) (string, pauseLimit) { return "", nil }
+
+func (*Runner) pauseTarget(*run.Instance, *child) pause.Target {
+	return pause.Refusal{Why: errors.New("its node does not run Linux")}
+}

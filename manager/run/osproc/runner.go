@@ -29,6 +29,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/manager/internal/pause"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/samehost"
 )
@@ -158,7 +159,11 @@ func (r *Runner) supervise(i *run.Instance, s run.Start, c *child, call execCall
 	defer r.Groups.Remove(c.group)
 	defer r.followLogins(i, s, c)()
 	began, forbidFreeze := time.Now(), func() {}
-	if f := b.freezer(c); f != nil {
+	pauses := pause.Of(i.Ending())
+	if pauses.IsWanted() {
+		defer pauses.Attach(r.pauseTarget(i, c))()
+	}
+	if f := b.freezer(c, pauses.IsWanted()); f != nil {
 		forbidFreeze = i.AllowFreeze(f)
 	}
 	if err := r.startBody(i, b, c, call); err != nil {

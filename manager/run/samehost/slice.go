@@ -62,6 +62,7 @@ func (u Unit) Seal() {
 	}
 	_ = writeValue(u.cgroup().file("cgroup.max.descendants"), 0)
 	u.cgroup().Kill()
+	u.endPause()
 	for _, c := range slices.Backward(u.cgroups()) {
 		_ = os.Remove(string(c))
 	}
@@ -71,7 +72,11 @@ func (u Unit) Seal() {
 func (u Unit) Unseal() {
 	_ = writeValue(u.cgroup().file("cgroup.max.descendants"), "max")
 	_ = writeValue(u.cgroup().file("cgroup.max.depth"), "max") // a freeze may have left it
+	u.endPause()
 }
+
+// endPause is for a pause whose node has died together with its warden.
+func (u Unit) endPause() { _ = writeValue(u.cgroup().file("cgroup.freeze"), 0) }
 
 // Gone reports whether the unit has no process, and no start is past the gate. If that can't be checked, the answer is no.
 func (u Unit) Gone() bool {

@@ -38,7 +38,7 @@ type Options struct {
 }
 
 // Client runs in the node. It keeps a warden running, and tells the warden the process groups and the
-// deadline. All methods except Add and Remove accept a nil Client.
+// deadline. All methods except Add, Remove and ThawAt accept a nil Client.
 type Client struct {
 	opts     Options
 	watchdog *feeder       // nil: none
@@ -48,6 +48,7 @@ type Client struct {
 
 	mu        sync.Mutex
 	live      map[samehost.Group]func() // the function tells Add that a warden knows the group
+	paused    map[samehost.Cgroup]time.Duration
 	deadline  time.Duration
 	unsent    update
 	downSince time.Time // zero while a warden is ready
@@ -81,7 +82,7 @@ func Start(o Options) (*Client, error) {
 	}
 	c := &Client{
 		opts: o, watchdog: watchdog, live: map[samehost.Group]func(){}, downSince: time.Now(),
-		wake: make(chan struct{}, 1), closing: make(chan struct{}),
+		paused: map[samehost.Cgroup]time.Duration{}, wake: make(chan struct{}, 1), closing: make(chan struct{}),
 	}
 	c.ended = async.Go(c.keepRunning)
 	return c, nil
@@ -146,6 +147,21 @@ func (c *Client) Remove(g samehost.Group) {
 	})
 }
 
+// ThawAt returns when the warden knows that it must thaw a cgroup from this samehost.Boottime on, until forget is called.
+func (c *Client) ThawAt(ctx context.Context, cgroup samehost.Cgroup, at time.Duration) (forget func(), _ error) {
+	told := make(chan struct{})
+	c.change(func() {
+		c.paused[cgroup] = at
+		c.unsent.told = append(c.unsent.told, told)
+	})
+	forget = func() { c.change(func() { delete(c.paused, cgroup) }) }
+	if !async.Receive(ctx, told) {
+		forget()
+		return nil, errors.New("the warden of its node has not answered in time")
+	}
+	return forget, nil
+}
+
 // Arm sets the time by which the warden must have killed this process; 0 means never. Only one
 // goroutine may call Arm. It never blocks.
 func (c *Client) Arm(deadline time.Duration) {
@@ -187,6 +203,7 @@ func (c *Client) nextUpdate() update {
 	defer c.mu.Unlock()
 	u := c.unsent
 	c.unsent = update{}
+	u.Paused = maps.Clone(c.paused)
 	if c.deadline != 0 {
 		// The warden must act before the kernel kills the node. On a busy host the warden may be late
 		// and must still kill the apps. So the kernel kills the warden only one lease later.
@@ -231,7 +248,7 @@ func (c *Client) runWarden() error {
 	var hello Node
 	c.change(func() {
 		hello = c.opts.Node
-		c.unsent = update{Added: slices.Collect(maps.Keys(c.live)), Bye: c.unsent.Bye}
+		c.unsent = update{Added: slices.Collect(maps.Keys(c.live)), Bye: c.unsent.Bye, told: c.unsent.told}
 	})
 	process, group, socket, err := startProcess(c.watchdog)
 	if err != nil {
@@ -311,6 +328,9 @@ func (c *Client) answered(u update) (first bool) {
 		if known := c.live[g]; known != nil {
 			known()
 		}
+	}
+	for _, told := range u.told {
+		close(told)
 	}
 	first, c.downSince = !c.downSince.IsZero(), time.Time{}
 	return first

@@ -37,6 +37,10 @@ type update struct {
 	Credentials json.RawMessage `json:",omitempty"` // replaces Node.Credentials
 	Bye         bool            // no app runs and none will start: the warden may end
 
+	// Every update has all pauses, each with the samehost.Boottime at which the warden thaws the cgroup.
+	Paused map[samehost.Cgroup]time.Duration `json:",omitempty"`
+	told   []chan struct{}                   // closed when the warden has answered
+
 	// Every update has both deadlines. They are times of samehost.Boottime, and 0 means never.
 	KillNodeAt   time.Duration // the warden kills the node
 	KillWardenAt time.Duration // the kernel kills the warden, in case it hangs too

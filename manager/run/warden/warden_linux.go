@@ -97,6 +97,7 @@ type warden struct {
 	socket    *os.File
 	killTimer *samehost.KillTimer
 	feeder    *feeder // nil: no watchdog
+	pauses    pauses
 
 	watched   Node
 	known     proof.Warden[samehost.Group]
@@ -206,6 +207,7 @@ func (w *warden) apply(u update) {
 	for _, g := range u.Gone {
 		w.known.Remove(g)
 	}
+	w.pauses.set(u.Paused)
 	w.known.MarkComplete()
 	w.known.Arm(u.KillNodeAt)
 	w.feeder.feedUntil(u.KillNodeAt)
@@ -263,7 +265,9 @@ func (w *warden) killAndCertify() error {
 	go cleanedUp()
 	defer samehost.RemoveCgroups(w.watched.Process)
 	defer cleanedUp() // wait for the cleanups even if there will be no proof
-	switch verdict := samehost.KillNodeAndApps(w.pidfd, w.watched.Cgroup, &w.known, w.log); {
+	verdict := samehost.KillNodeAndApps(w.pidfd, w.watched.Cgroup, &w.known, w.log)
+	w.pauses.end()
+	switch {
 	case verdict == proof.Unknown, w.watched.Process == "": // the node died before its first update
 		return errors.New("some processes of the node may be unknown: other nodes wait for the end of the lease")
 	case verdict == proof.GiveUp:

@@ -1,0 +1,46 @@
+package icebox
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/regent/regent/internal/async"
+)
+
+// Lid is the directory of a cgroup that is frozen for a pause. It is never a Box or a container, but lies above them. So
+// neither kind of thaw can undo the other freeze.
+type Lid string
+
+// IsClosed reports whether the cgroup is told to freeze.
+func (l Lid) IsClosed() bool { return Box(l).read("cgroup.freeze") == "1" }
+
+// Close returns when no process runs or is inside a system call. held reports whether that has been so ever since.
+// Call Open also after an error.
+func (l Lid) Close(ctx context.Context) (held func() bool, _ error) {
+	if err := Box(l).write("cgroup.freeze", "1"); err != nil {
+		return nil, err
+	}
+	for wait := 100 * time.Microsecond; !l.standsStill(); wait = min(2*wait, 2*time.Millisecond) {
+		if !async.Sleep(ctx, wait) {
+			return nil, errors.New("one of its system calls has outlasted the pause")
+		}
+	}
+	inside := Box(l).Processes()
+	slices.Sort(inside)
+	hasEntered := func(pid int) bool {
+		_, known := slices.BinarySearch(inside, pid)
+		return !known
+	}
+	return func() bool { return !slices.ContainsFunc(Box(l).Processes(), hasEntered) && l.IsClosed() }, nil
+}
+
+// standsStill asks each cgroup, because the kernel may call a parent frozen for its own processes or its children alone.
+func (l Lid) standsStill() bool {
+	return !slices.ContainsFunc(Box(l).tree(), func(b Box) bool { return strings.Contains(b.read("cgroup.events"), "frozen 0") })
+}
+
+// Open ends a pause. It does nothing if the cgroup is gone.
+func (l Lid) Open() { _ = Box(l).write("cgroup.freeze", "0") }

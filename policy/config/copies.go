@@ -51,6 +51,7 @@ func (d *decoder) checkCopies(c *Config) {
 		d.checkCopyKeys(c, a)
 		if a.CopyEvery > 0 {
 			d.checkCopiedData(a)
+			d.checkExcept(a)
 		}
 	}
 	d.checkCopiesApart(c)
@@ -60,6 +61,8 @@ func (d *decoder) checkCopyKeys(c *Config, a App) {
 	switch at := d.entryAt[entryID{"apps", string(a.Name)}]; {
 	case a.CopyEvery == 0 && a.CopyBandwidth != 0:
 		d.errorf(at, "%s has copy_bandwidth, but no copy_every", a.Name).Hint = "add copy_every: 1m, or remove copy_bandwidth"
+	case a.CopyEvery == 0 && len(a.CopyExcept) > 0:
+		d.errorf(at, "%s has copy_except, but no copy_every", a.Name).Hint = "add copy_every: 1m, or remove copy_except"
 	case a.CopyEvery == 0 && a.DatabaseCopies != "":
 		d.errorf(at, "%s has database_copies, but no copy_every", a.Name).Hint = "add copy_every: 1m, or remove database_copies"
 	case a.CopyEvery == 0 && a.copyPauseGiven:

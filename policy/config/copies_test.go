@@ -67,6 +67,7 @@ func TestCopyKeysWithoutEffectAreRefused(t *testing.T) {
 		"nodes: [n@a], data: /a, copy_bandwidth: 1MB/s":                "but no copy_every",
 		"nodes: [n@a], data: /a, copy_pause: 0s":                       "but no copy_every",
 		"nodes: [n@a], data: /a, copy_every: 1m, copy_pause: 16s":      "lower copy_pause to 15s",
+		"nodes: [n@a], data: /a, copy_except: cache":                   "but no copy_every",
 		"nodes: [n@a], data: /a, database_copies: use":                 "but no copy_every",
 		"nodes: [n@a], data: /a, copy_every: 1m, database_copies: yes": "wait",
 		"nodes: [n@a], data: /a, copy_every: 1m, max_lag: 119s":        "twice as long",

@@ -210,7 +210,7 @@ func ruleFor(l leaf) rule {
 		return rule{func(t *taker) bool { return len(t.Data) > 0 && t.isDistributed() }, "apps with data and nodes"}
 	case "copy_pause":
 		return rule{func(t *taker) bool { return t.value("copy_every") != "" && (t.Defined() || t.isService()) }, "apps with copy_every that are not written in Go"}
-	case "copy_bandwidth", "database_copies":
+	case "copy_bandwidth", "copy_except", "database_copies":
 		return rule{func(t *taker) bool { return t.value("copy_every") != "" }, "apps with copy_every"}
 	}
 	return rule{func(*taker) bool { return true }, "all apps"}

@@ -197,6 +197,7 @@ type App struct {
 
 	CopyEvery      time.Duration // 0: regent does not copy Data
 	CopyBandwidth  policy.Bytes  // per second, for all standbys together; 0: no limit
+	CopyExcept     []string      // patterns as in .gitignore
 	DatabaseCopies DatabaseCopies
 
 	CrashLoopGiven bool // a file sets "on_crash_loop", which overrides the default of the app's type
@@ -248,6 +249,7 @@ func (a *App) keys() []key {
 		{"data", storages(&a.Data), "The directories of the app's data, or the volumes of a Compose project. A node whose data is [missing, foreign or old](data.md) does not start the app."},
 		{"copy_every", duration(&a.CopyEvery, copyEveryMin), "regent [copies `data` to the standbys](data.md#how-do-i-keep-copies-on-the-standbys) this often, and in each planned move. The minimum is `5s`."},
 		{"copy_bandwidth", bandwidth(&a.CopyBandwidth), "The limit for the app's copies to all standbys together. By default there is none. Here `MB` is 1000 `kB`, and `MiB` is 1024 `KiB`."},
+		{"copy_except", patterns(&a.CopyExcept), "Paths that [the copies leave out](data.md#how-do-i-keep-copies-on-the-standbys), such as `[cache/, \"*.log\"]`. The patterns are as in a `.gitignore` at the top of each directory of `data`."},
 		{"copy_pause", copyPause(a), "The app [stands still](data.md#can-i-copy-a-database) for at most this time, so that a copy is one instant of its data. The default is `1s`, and the maximum is a quarter of `copy_every`. With `0s`, regent takes no instants."},
 		{"database_copies", oneOf(&a.DatabaseCopies, DatabaseCopiesWait, DatabaseCopiesUse), "Without the key, a [database](data.md#can-i-copy-a-database) fails over only to a copy that is one instant. `wait`: if the owner is lost, the app always waits for it. `use`: the app fails over to any copy, which may not open."},
 		{"max_lag", maxLag(a), "A copy of `data` is old if it is more than this time behind the owner. The default is `15m`, or three times `copy_every` if that is longer. The minimum is `5s`, or twice `copy_every`."},

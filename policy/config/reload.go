@@ -76,7 +76,7 @@ type Reload struct {
 
 // keysWithoutRestart are the keys of an app that don't affect an instance that runs.
 var keysWithoutRestart = []string{"type", "stop", "restart", "after", "on_crash_loop", "takeover", "eligible", "schedule", "max_lag", "disposable", "freeze",
-	"copy_every", "copy_bandwidth", "copy_pause", "database_copies"}
+	"copy_every", "copy_bandwidth", "copy_except", "copy_pause", "database_copies"}
 
 // PlanReload compares a running node with its files. An app gets all its changes or none: a new command
 // may rely on its new cleanup.

@@ -137,6 +137,8 @@ func (s *yamlSource) repairSyntax(err error) {
 		fail(begin, starNeedsQuotes)
 	case says("unknown anchor") && strings.HasPrefix(after, "*/"):
 		fail(at, starNeedsQuotes)
+	case says("unknown anchor") && strings.ContainsAny(e.Message, ".*"): // a pattern
+		fail(at, `a text that begins with '*' needs quotes, as in "*.log"`)
 	case says("comment without"):
 		s.replace(at, before+" "+after, "YAML needs a space before a comment")
 	case says("flow mapping") && strings.HasSuffix(before, ":") && size > 0:

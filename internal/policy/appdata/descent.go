@@ -73,7 +73,8 @@ func (r Record) isIn(self node.Name, f Found, later Stamp) bool {
 	case s.Node == self: // the app has written after its last stamp
 		return false
 	}
-	return base.Final >= s.Start || IsNewer(Version{base.Start, base.Age}, Version{s.Start, s.Age + s.Took})
+	isSameInstant := base.Instant && s.Instant && s.Took == 0 && base.Start == s.Start && base.Time == s.Time // the standbys share it
+	return isSameInstant || base.Final >= s.Start || IsNewer(Version{base.Start, base.Age}, Version{s.Start, s.Age + s.Took})
 }
 
 // Version orders the copies of the same data.

@@ -50,8 +50,8 @@ func Dated(s Stamp, listed policy.Time, isInstant bool) Stamp {
 		s.Instant = isInstant
 		return s
 	}
-	shift := policy.Duration(listed.Sub(s.Time))
-	shift = min(max(shift, 1-s.Age), s.Took) // the age stays valid, and no higher than the holder has stamped
+	exact := policy.Duration(listed.Sub(s.Time))
+	shift := min(max(exact, 1-s.Age), s.Took) // the age stays valid, and no higher than the holder has stamped
 	if !isInstant {
 		shift = min(shift, 0)
 	}
@@ -59,7 +59,7 @@ func Dated(s Stamp, listed policy.Time, isInstant bool) Stamp {
 	s.Time = s.Time.Add(time.Duration(shift))
 	s.Took -= shift
 	if isInstant {
-		s.Took, s.Instant = 0, true
+		s.Took, s.Instant = max(exact-shift, 0), true
 	}
 	return s
 }
@@ -68,7 +68,8 @@ func Dated(s Stamp, listed policy.Time, isInstant bool) Stamp {
 type Mate struct {
 	Aim     policy.Time // the latest instant that it has begun to fetch
 	Has     policy.Time // the latest one that it has fetched whole
-	Without bool        // it has ended a copy without an instant since this one began
+	Without bool        // it has needed no instant since this copy began, because it is empty or has ended
+	Blurred bool        // it has ended a copy since then, and got no instant
 	Fails   bool        // its copies have begun to fail since then, maybe because the holder is lost
 }
 
@@ -78,6 +79,7 @@ type Muster int
 // The answers of MusterFor, by rank.
 const (
 	Commit Muster = iota
+	Blur          // the copy counts as blurred, because the group has no common instant
 	AwaitMates
 	FetchAgain
 	GiveUp
@@ -89,6 +91,8 @@ func MusterFor(own policy.Time, mates []Mate) Muster {
 	for _, m := range mates {
 		switch {
 		case m.Has == own, m.Without:
+		case m.Blurred:
+			result = max(result, Blur)
 		case m.Fails:
 			result = GiveUp
 		case m.Aim > own:

@@ -123,10 +123,16 @@ type fetching struct {
 	end              offer
 	verdict          dircopy.Verdict
 	blur             string // why it is no instant
+	keeps            bool   // the standby prefers its last instant to a blurred copy
 }
 
 // copy ends with a new instant if it can. Otherwise it keeps the last instant of a database, or commits a blurred copy.
-func (a *attempt) copy(ctx context.Context) error {
+func (a *attempt) copy(ctx context.Context) (failure error) {
+	defer func() {
+		if failure != nil {
+			a.dropInstant()
+		}
+	}()
 	a.mates = a.workingMates()
 	var tried policy.Time
 	for try := 1; ; try++ {
@@ -145,6 +151,12 @@ func (a *attempt) copy(ctx context.Context) error {
 				continue
 			case muster == appdata.FetchAgain:
 				return errors.New("the members of the group keep getting different instants")
+			case muster == appdata.Blur:
+				a.dropInstant()
+				got.blur = "another member of the group has got no instant"
+				if got.keeps {
+					got.Fetched = nil
+				}
 			}
 		}
 		if got.Fetched != nil {
@@ -170,7 +182,7 @@ func (a *attempt) noteInstant(got fetching) {
 		a.pause = got.verdict.Pause
 	}
 	if got.blur != "" || got.verdict.At == 0 {
-		a.instants.withoutAt = a.node.now()
+		a.instants.withoutAt, a.instants.isBlurred = a.node.now(), got.blur != ""
 	}
 	a.schedule.Backdate(time.Duration(got.verdict.Age))
 }
@@ -198,7 +210,7 @@ func (a *attempt) fetch(ctx context.Context, tried policy.Time, isLastTry bool) 
 		Progress: func(_ int64, percent int) { a.percent.Store(int64(percent)) },
 	}
 	if begin.Instants && !r.Last && !appdata.AreFinal(begin.Stamps) {
-		if err := a.wish(ctx, &r, tried, isLastTry, &got.verdict); err != nil {
+		if err := a.wish(ctx, &r, tried, isLastTry, &got); err != nil {
 			return got, err
 		}
 	}
@@ -241,7 +253,7 @@ func (a *attempt) fetch(ctx context.Context, tried policy.Time, isLastTry bool) 
 const roundAge = 2 * time.Second
 
 // wish adds the wish for an instant to a request.
-func (a *attempt) wish(ctx context.Context, r *dircopy.Request, tried policy.Time, isLastTry bool, verdict *dircopy.Verdict) error {
+func (a *attempt) wish(ctx context.Context, r *dircopy.Request, tried policy.Time, isLastTry bool, got *fetching) error {
 	_, own, err := a.see(ctx)
 	if err != nil {
 		return err
@@ -256,7 +268,7 @@ func (a *attempt) wish(ctx context.Context, r *dircopy.Request, tried policy.Tim
 	// A standby without an instant commits what it gets, so that the next try has less to fetch.
 	r.OnlyInstant = keeps || own.Copy.Instant && !isLastTry
 	r.Heard = func(v dircopy.Verdict) error {
-		*verdict = v
+		got.verdict, got.keeps = v, keeps
 		if v.At != 0 {
 			a.aimAt(v.At)
 		} else if keeps {

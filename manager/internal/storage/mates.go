@@ -23,6 +23,7 @@ const (
 type instants struct {
 	aim, has  policy.Time
 	withoutAt time.Duration // when a copy last ended without one
+	isBlurred bool          // that copy would have needed one
 	hurried   bool          // the next attempt is due now
 }
 
@@ -65,7 +66,7 @@ func (a *attempt) hurryMates(at policy.Time) {
 	}
 }
 
-// awaitMates returns Commit or FetchAgain for an instant that the attempt has fetched.
+// awaitMates returns Commit, Blur or FetchAgain for an instant that the attempt has fetched.
 func (a *attempt) awaitMates(ctx context.Context, at policy.Time) (appdata.Muster, error) {
 	a.mu.Lock()
 	a.instants.has = at
@@ -75,8 +76,10 @@ func (a *attempt) awaitMates(ctx context.Context, at policy.Time) (appdata.Muste
 		var mates []appdata.Mate
 		for _, mate := range a.mates {
 			mate.mu.Lock()
+			theirs := mate.instants
+			hasEnded := theirs.withoutAt > a.began
 			mates = append(mates, appdata.Mate{
-				Aim: mate.instants.aim, Has: mate.instants.has, Without: mate.instants.withoutAt > a.began, Fails: mate.fails(),
+				Aim: theirs.aim, Has: theirs.has, Without: hasEnded && !theirs.isBlurred, Blurred: hasEnded && theirs.isBlurred, Fails: mate.fails(),
 			})
 			if mate.attempt != nil && mate.attempt.source.Holder != "" && mate.instants.has != at {
 				activeAt = time.Now()
@@ -98,4 +101,11 @@ func (a *attempt) awaitMates(ctx context.Context, at policy.Time) (appdata.Muste
 			return muster, ctx.Err()
 		}
 	}
+}
+
+// dropInstant keeps a mate from committing an instant that this member has given up.
+func (a *attempt) dropInstant() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.instants.has = 0
 }

@@ -46,17 +46,24 @@ type Camera struct {
 
 	onStep func() // for tests; it is called for each file and each piece that a take reads
 
-	turn      chan struct{} // has a value while somebody uses the next fields
-	latest    *instant      // it may be a failure
-	shadows   *shadows
-	pauses    appdata.Pauses
-	lastPause time.Duration
-	serial    int                   // of the latest pass of any take
-	speed     float64               // of reading a busy file, in bytes per second
-	tooLarge  map[inodeOf]time.Time // the files that have lately changed faster than a pause could read them
+	turn        chan struct{} // has a value while somebody uses the next fields
+	latest      *instant      // it may be a failure
+	shadows     *shadows
+	pauses      appdata.Pauses
+	lastPause   time.Duration
+	serial      int                 // of the latest pass of any take
+	speed       float64             // of reading a busy file, in bytes per second
+	tooLarge    map[inodeOf]backoff // the files that have lately changed faster than a pause could read them
+	scattered   error               // says that changes have escaped the pauses
+	scatteredAt time.Time
 
 	mu    sync.Mutex
 	moved []movedFile
+}
+
+type backoff struct {
+	until time.Time
+	wait  time.Duration
 }
 
 type inodeOf struct {
@@ -73,7 +80,7 @@ type movedFile struct {
 // NewCamera does no I/O.
 func NewCamera(s CameraSettings) *Camera {
 	const usualSpeed = 1.5e9
-	return &Camera{CameraSettings: s, born: time.Now(), turn: make(chan struct{}, 1), speed: usualSpeed, tooLarge: map[inodeOf]time.Time{}}
+	return &Camera{CameraSettings: s, born: time.Now(), turn: make(chan struct{}, 1), speed: usualSpeed, tooLarge: map[inodeOf]backoff{}}
 }
 
 // MembersChanged says that a member of the group has started or ended. If none runs, the shadow goes soon.
@@ -170,6 +177,7 @@ func (c *Camera) takeNew(t *talk) *instant {
 
 // prepareShadows leaves shadows that nobody reads.
 func (c *Camera) prepareShadows(ctx context.Context, scene Scene, advance func() error) error {
+	last := c.shadows
 	for began := time.Now(); c.shadows != nil && c.shadows.users.Load() > 1; async.Sleep(ctx, pollEvery) {
 		if err := advance(); err != nil {
 			return err
@@ -182,7 +190,7 @@ func (c *Camera) prepareShadows(ctx context.Context, scene Scene, advance func()
 		c.dropShadows()
 	}
 	if c.shadows == nil {
-		c.shadows = newShadows(c.Dir, scene)
+		c.shadows = newShadows(c.Dir, scene, last)
 		go c.guard(c.shadows)
 	}
 	c.mu.Lock()
@@ -190,6 +198,7 @@ func (c *Camera) prepareShadows(ctx context.Context, scene Scene, advance func()
 	for _, file := range c.moved {
 		if s := c.shadows.of[file.source]; s != nil {
 			s.want(file.path, file.inode)
+			s.spoiledAt = time.Now()
 		}
 	}
 	c.moved = nil

@@ -70,10 +70,12 @@ var lastMappings struct {
 	mappings
 }
 
-func recentMappings() mappings {
+func recentMappings() mappings { return mappingsWithin(mappingsLife) }
+
+func mappingsWithin(age time.Duration) mappings {
 	lastMappings.Lock()
 	defer lastMappings.Unlock()
-	if time.Since(lastMappings.at) > mappingsLife {
+	if time.Since(lastMappings.at) > age {
 		lastMappings.mappings = findMappings()
 	}
 	return lastMappings.mappings

@@ -47,14 +47,11 @@ func (t *take) follow(v *view, it item, p *pass) error {
 		return err
 	}
 	f.seen, f.doubted, f.unread = it.version, true, from // it stays doubted if the reading fails
-	isPaused := !t.deadline.IsZero()
-	// Two equal readings show that the file was so between them. The first may be from the pass before.
-	mustSettle := !isPaused && isDoubted || isPaused && t.outlastsPause(v, it)
 	err = t.read(v, it, from, it.size)
-	for again := 0; err == nil && isPaused && mustSettle && again < 3 && (again == 0 || f.changed); again++ {
-		err = t.read(v, it, from, it.size)
-	}
-	if from == 0 {
+	isPaused := !t.deadline.IsZero()
+	if isPaused && t.outlastsPause(v, it) {
+		p.unsettled = append(p.unsettled, unsettled{v, it})
+	} else if from == 0 {
 		f.closeLater()
 	}
 	if err == io.EOF {
@@ -64,10 +61,35 @@ func (t *take) follow(v *view, it item, p *pass) error {
 	if err != nil {
 		return err
 	}
-	if mustSettle && f.changed {
+	if !isPaused && isDoubted && f.changed { // only two equal readings show that a file was so between them
 		p.unsure = path
 	}
 	f.doubted = isDoubted
+	return nil
+}
+
+// unsettled is a file that may have changed during a pause without a new ctime.
+type unsettled struct {
+	*view
+	item
+}
+
+// settle reads such files again, until none of them has changed in a whole round.
+func (t *take) settle(p *pass) error {
+	const roundsMax = 3
+	for round := 0; round < roundsMax && (round == 0 || p.unsure != ""); round++ {
+		p.unsure = ""
+		for _, u := range p.unsettled {
+			f := u.files[u.inode]
+			err := t.read(u.view, u.item, f.unread, u.size)
+			if err != nil && err != io.EOF {
+				return err
+			}
+			if err != nil || f.changed {
+				p.unsure = u.wholePath(u.item.path)
+			}
+		}
+	}
 	return nil
 }
 
@@ -94,7 +116,7 @@ func (v *view) pin(it item) (*os.File, error) {
 func (t *take) adopt(v *view, it item, file *os.File) (*busyFile, error) {
 	if size := min(it.size, it.allocated); t.timeFor(size) > 2*t.scene.PauseMax {
 		tooLarge := tooLargeFile{inodeOf{v.source.Path, it.inode}, v.wholePath(it.path), size}
-		if at, ok := t.tooLarge[tooLarge.inodeOf]; ok && time.Since(at) < tooLargeFor {
+		if time.Now().Before(t.tooLarge[tooLarge.inodeOf].until) {
 			return nil, tooLarge
 		}
 		async.Sleep(t.ctx, 20*tick)

@@ -18,6 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/internal/testkit/scope"
 )
 
@@ -468,4 +469,54 @@ func TestAnAppInGoKeepsItsLocks(t *testing.T) {
 		t.Error("the lock is gone, or there was no shadow")
 	}
 	p.must(exec.Command("cmp", p.source+"/db", p.target+"/db").Run())
+}
+
+func TestAQueueGetsAnInstant(t *testing.T) {
+	p := newPair(t)
+	p.withCamera()
+	p.sh(`mkdir queue; cd queue; touch 1 2 3 4 5 6`)
+	p.calm()
+	p.request.OnlyInstant = true
+	p.request.Heard = func(Verdict) error {
+		p.sh(`cd queue; rm "$(ls | head -1)"`)
+		return nil
+	}
+	if _, err := p.fetch(); !errors.As(err, new(Blurred)) {
+		t.Fatal(err)
+	}
+	p.calm()
+	p.copy()
+	if got := p.sh(`ls "$T/queue" | xargs`); got != "2 3 4 5 6" {
+		t.Errorf("got %s", got)
+	}
+}
+
+func TestMappingsOutsideTheAppAreSettledTogether(t *testing.T) {
+	p := newPair(t)
+	app := p.withCamera()
+	app.scene.App = outsiderApp{app}
+	var memory [2][]byte
+	for i, name := range []string{"a", "z"} {
+		p.random(name, 100)
+		var err error
+		memory[i], err = unix.Mmap(int(p.open(name).Fd()), 0, 100, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
+		p.must(err)
+		t.Cleanup(func() { _ = unix.Munmap(memory[i]) })
+	}
+	for period := 1; period <= 6; period++ {
+		steps := 0
+		store := func() {
+			if steps%period == 0 {
+				copy(memory[0], number(steps))
+				copy(memory[1], number(steps))
+			}
+			steps++
+		}
+		store()
+		p.onEachStep(store)
+		p.camera.pauses = appdata.Pauses{}
+		if f := p.copy(); f.Blur == "" && p.numberAt("a", 0) != p.numberAt("z", 0) {
+			t.Errorf("the steps %d and %d are called an instant", p.numberAt("a", 0), p.numberAt("z", 0))
+		}
+	}
 }

@@ -33,11 +33,12 @@ type scannedDir struct {
 // view is one directory of the data during one pass.
 type view struct {
 	*shadow
-	source  Source
-	data    dir
-	mapped  mappings
-	advance func() error
-	whole   bool // the scan covers all directories
+	source    Source
+	data      dir
+	mapped    mappings
+	advance   func() error
+	whole     bool  // the scan covers all directories
+	eagerFrom int64 // unless 0, small files with a ctime from here on are busy
 
 	dirs map[string]*scannedDir
 	busy []item // the regular files
@@ -55,11 +56,12 @@ func (v *view) isRestless(it item) bool {
 }
 
 func (v *view) needsShadow(it item) bool {
+	isRecent := v.eagerFrom != 0 && it.size <= largeFile && it.ctime >= v.eagerFrom && it.ctime <= time.Now().UnixNano()
 	if !it.isRegular() {
-		return v.isYoung(it.version) && !it.isDevice()
+		return (isRecent || v.isYoung(it.version)) && !it.isDevice()
 	}
 	_, isWanted := v.wanted[it.inode]
-	return isWanted || v.files[it.inode] != nil || v.isRestless(it)
+	return isRecent || isWanted || v.files[it.inode] != nil || v.isRestless(it)
 }
 
 func pathIn(parent, name string) string {
@@ -313,13 +315,6 @@ func (s *survey) visit(d dir, it item) error {
 // complete judges a file that the scan has not seen under this name.
 func (s *survey) complete(it item) item {
 	if f := s.files[it.inode]; it.isRegular() && f != nil {
-		if f.pass == s.pass && it.is(linked) { // the scan has seen another name, and a new name would have changed its directory
-			if i := slices.IndexFunc(s.busy, func(other item) bool { return other.inode == it.inode }); i >= 0 {
-				other := s.busy[i]
-				other.path = it.path
-				return other
-			}
-		}
 		f.pass = s.pass // it may have been renamed
 	}
 	if !it.exists() || s.needsShadow(it) {

@@ -40,13 +40,18 @@ type shadows struct {
 	gone chan struct{} // is closed then
 }
 
-func newShadows(spare string, scene Scene) *shadows {
+// newShadows knows the busy files of the last ones, unless those are nil.
+func newShadows(spare string, scene Scene, last *shadows) *shadows {
 	all := &shadows{of: map[string]*shadow{}, gone: make(chan struct{})}
 	all.users.Store(1)
 	for _, source := range scene.Sources {
 		all.of[source.Path] = &shadow{
 			path: source.Path, spare: spare, home: noDir, root: noDir, store: noDir,
 			files: map[int64]*busyFile{}, wanted: map[int64]time.Time{}, busyDirs: map[string]time.Time{},
+		}
+		if last != nil && last.of[source.Path] != nil {
+			s, old := all.of[source.Path], last.of[source.Path]
+			s.wanted, s.busyDirs, s.spoiledAt = old.wanted, old.busyDirs, old.spoiledAt
 		}
 	}
 	return all
@@ -108,12 +113,13 @@ type shadow struct {
 	bytes             int64    // that its files take
 	odd               []string // the names in the store that are no regular files
 
-	files    map[int64]*busyFile
-	wanted   map[int64]time.Time  // files that a take or a transfer has missed, and when
-	busyDirs map[string]time.Time // each is listed during a pause. With each come those above it
-	crowds   map[string]crowd     // by the path of a large directory
-	count    int                  // of all files, at the last walk
-	walkTime time.Duration
+	files     map[int64]*busyFile
+	wanted    map[int64]time.Time  // files that a take or a transfer has missed, and when
+	busyDirs  map[string]time.Time // each is listed during a pause. With each come those above it
+	crowds    map[string]crowd     // by the path of a large directory
+	count     int                  // of all files, at the last walk
+	walkTime  time.Duration
+	spoiledAt time.Time // when a file last changed between an instant and its transfer
 }
 
 // crowd has the names that were quiet at the last walk.
@@ -238,9 +244,10 @@ func (s *shadow) forgetAll() {
 	}
 }
 
-// prune forgets what has been quiet for long. A large file that has only grown is not likely to change again.
+// prune forgets what has been quiet for long. A large file that has only grown may be a finished upload, so it goes sooner.
 func (s *shadow) prune(every time.Duration) {
 	old := time.Now().Add(-retention(every))
+	grown := time.Now().Add(-2 * time.Minute).UnixNano()
 	for inode, at := range s.wanted {
 		if at.Before(old) {
 			delete(s.wanted, inode)
@@ -252,7 +259,7 @@ func (s *shadow) prune(every time.Duration) {
 		}
 	}
 	for inode, f := range s.files {
-		isDone := f.seen.ctime < old.UnixNano() || f.size > largeFile && !f.rewritten
+		isDone := f.seen.ctime < old.UnixNano() || f.size > largeFile && !f.rewritten && f.seen.ctime < grown
 		if _, isWanted := s.wanted[inode]; isDone && !isWanted && !f.doubted {
 			s.forget(inode)
 		}

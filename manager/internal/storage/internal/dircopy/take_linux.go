@@ -31,8 +31,13 @@ const (
 	heldMax = 32 << 20
 	// A direct write may land long after its ctime, even in a frozen app.
 	directTime = time.Minute
-	// tooLargeFor keeps a file that never rests from being copied into the shadow again and again.
-	tooLargeFor = time.Hour
+	// After a file has changed between an instant and its transfer, all recent files get into the shadow for this time.
+	// A queue would otherwise lose another one in each try.
+	eagerFor = 10 * time.Minute
+	// A file that never rests must not be copied into the shadow again and again. The wait doubles up to this time.
+	tooLargeMax = time.Hour
+	// scatteredFor is how long no pause begins after two have missed a change, if a pause can't list all directories.
+	scatteredFor = time.Minute
 )
 
 const (
@@ -54,6 +59,10 @@ type take struct {
 	ctx     context.Context
 	advance func() error
 
+	began        time.Time
+	stood        time.Duration
+	pausedMisses int
+
 	views  []*view
 	passes int
 	misses int             // how many walks have found a change that their scan had not covered
@@ -68,11 +77,12 @@ type take struct {
 
 // pass is the result of one pass.
 type pass struct {
-	began    time.Time
-	moving   []string // whole paths that have changed during it
-	unsure   string   // a file that has changed since the pass before, and may have gone on without a new ctime
-	hasNew   bool     // it has met a file for the first time
-	scanTime time.Duration
+	began     time.Time
+	moving    []string // whole paths that have changed during it
+	unsure    string   // a file that has changed since the pass before, and may have gone on without a new ctime
+	hasNew    bool     // it has met a file for the first time
+	scanTime  time.Duration
+	unsettled []unsettled
 }
 
 func (p pass) isStill() bool { return len(p.moving) == 0 && p.unsure == "" }
@@ -89,10 +99,9 @@ func (t *take) run(result *instant) error {
 	if err := t.open(); err != nil {
 		return err
 	}
-	var stood time.Duration
 	defer func() {
-		if stood > 0 {
-			t.lastPause = stood
+		if t.stood > 0 {
+			t.lastPause = t.stood
 		}
 	}()
 	var setback error
@@ -127,9 +136,7 @@ func (t *take) run(result *instant) error {
 			continue
 		}
 		pauses++
-		var took time.Duration
-		took, setback, err = t.pause(limit, live, result)
-		stood += took
+		setback, err = t.pause(limit, live, result)
 		if err != nil || result.At != 0 {
 			return err
 		}
@@ -139,6 +146,7 @@ func (t *take) run(result *instant) error {
 }
 
 func (t *take) open() error {
+	t.began = time.Now()
 	t.buffer = make([]byte, piece)
 	for _, source := range t.scene.Sources {
 		root, err := resolve(source.Path, false)
@@ -151,6 +159,9 @@ func (t *take) open() error {
 			return err
 		}
 		s.prune(t.scene.Every)
+		if time.Since(s.spoiledAt) < eagerFor {
+			t.views[len(t.views)-1].eagerFrom = t.began.Add(-retention(t.scene.Every)).UnixNano()
+		}
 	}
 	return nil
 }
@@ -186,20 +197,32 @@ func (t *take) prepare() {
 	}
 	isSmall := 0 < count && count <= smallTree
 	// After the first walk, each miss shows that the app writes all over its directories.
-	mustCoverAll := t.misses >= 2 && 3*walkTime < t.scene.PauseMax
+	mustCoverAll := (t.misses >= 2 || t.isScattered()) && 3*walkTime < t.scene.PauseMax
 	for _, v := range t.views {
 		v.mapped, v.whole = mapped, isSmall || mustCoverAll
 	}
-	if t.direct != nil || !hasBusyFiles {
-		return
+	if hasBusyFiles && t.inside == nil {
+		t.noteProcesses()
 	}
-	t.direct, t.inside = map[uint64]bool{}, map[int]bool{}
+}
+
+func (t *take) noteProcesses() {
+	if t.inside == nil {
+		t.direct, t.inside = map[uint64]bool{}, map[int]bool{}
+	}
 	for _, pid := range t.scene.App.Processes() {
+		if t.inside[pid] {
+			continue
+		}
 		t.inside[pid] = true
 		for _, inode := range procinfo.DirectInodes(pid) {
 			t.direct[inode] = true
 		}
 	}
+}
+
+func (c *Camera) isScattered() bool {
+	return c.scattered != nil && time.Since(c.scatteredAt) < scatteredFor
 }
 
 // limitFor returns how long the next pause may take, or why it could not succeed.
@@ -215,9 +238,14 @@ func (t *take) limitFor(live pass, missed string) (time.Duration, error) {
 	if outsider := t.pauses.Outsider(t.now()); outsider != "" && t.isRestless(outsider) {
 		return 0, fmt.Errorf(outsiderText, quote(outsider))
 	}
+	if t.isScattered() && !t.views[0].whole {
+		return 0, t.scattered
+	}
 	readTime, largest := t.readTime()
 	needs := readTime + 2*live.scanTime
-	limit := t.pauses.Limit(t.now(), appdata.Allowance{Max: min(t.scene.PauseMax, harmless), Every: t.scene.Every}, needs)
+	// The pauses of a long take must not drop out of the account.
+	allowed := appdata.Allowance{Max: min(t.scene.PauseMax, harmless), Every: max(t.scene.Every, 2*time.Since(t.began))}
+	limit := t.pauses.Limit(t.now(), allowed, needs)
 	switch {
 	case limit > 0 && (missed == "" || t.views[0].whole):
 		return limit, nil
@@ -257,7 +285,8 @@ func (f tooLargeFile) Error() string {
 func (t *take) giveUpOn(setback error) {
 	var file tooLargeFile
 	if errors.As(setback, &file) && t.timeFor(file.size) > 2*t.scene.PauseMax {
-		t.tooLarge[file.inodeOf] = time.Now()
+		wait := min(max(2*t.tooLarge[file.inodeOf].wait, t.scene.Every), tooLargeMax)
+		t.tooLarge[file.inodeOf] = backoff{time.Now().Add(wait), wait}
 		t.shadows.of[file.source].forget(file.inode)
 	}
 }
@@ -298,7 +327,13 @@ func (t *take) outlastsPause(v *view, it item) bool {
 }
 
 // pause makes a pass while the app stands still. If that gives no instant, the setback says why.
-func (t *take) pause(limit time.Duration, live pass, result *instant) (took time.Duration, setback, err error) {
+func (t *take) pause(limit time.Duration, live pass, result *instant) (setback, err error) {
+	// A process outside the app may have mapped a file a moment ago.
+	mapped := mappingsWithin(10 * tick)
+	for _, v := range t.views {
+		v.mapped = mapped
+	}
+	t.noteProcesses()
 	began := time.Now()
 	var p pass
 	stood := false
@@ -309,7 +344,8 @@ func (t *take) pause(limit time.Duration, live pass, result *instant) (took time
 		stood = resume()
 		t.deadline = time.Time{}
 	}
-	took = min(time.Since(began), limit)
+	took := min(time.Since(began), limit)
+	t.stood += took
 	t.Paused(took)
 	outsider := ""
 	if stood && err == nil {
@@ -317,23 +353,30 @@ func (t *take) pause(limit time.Duration, live pass, result *instant) (took time
 	}
 	t.pauses.Note(t.now(), took, outsider)
 	if err := t.flushAll(); err != nil {
-		return took, nil, err
+		return nil, err
 	}
 	switch {
 	case refusal != nil:
-		return took, fmt.Errorf(noPauseText, quote(live.culprit()), refusal), nil
+		return fmt.Errorf(noPauseText, quote(live.culprit()), refusal), nil
 	case err != nil && !errors.Is(err, errPauseOver):
-		return took, nil, err
+		return nil, err
 	case err != nil || !stood:
 		if _, largest := t.readTime(); largest.size > largeFile {
-			return took, largest, nil
+			return largest, nil
 		}
-		return took, fmt.Errorf(slowText, quote(live.culprit())), nil
+		return fmt.Errorf(slowText, quote(live.culprit())), nil
 	case outsider != "":
-		return took, fmt.Errorf(outsiderText, quote(outsider)), nil
+		return fmt.Errorf(outsiderText, quote(outsider)), nil
 	}
 	missed, err := t.finish(p, result)
-	return took, fmt.Errorf(scatteredText, quote(missed)), err
+	setback = fmt.Errorf(scatteredText, quote(missed))
+	if missed != "" {
+		t.pausedMisses++
+	}
+	if t.pausedMisses >= 2 {
+		t.scattered, t.scatteredAt = setback, time.Now()
+	}
+	return setback, err
 }
 
 func (t *take) pass() (p pass, err error) {
@@ -359,6 +402,11 @@ func (t *take) pass() (p pass, err error) {
 			if err := t.follow(v, it, &p); err != nil {
 				return p, err
 			}
+		}
+	}
+	if len(p.unsettled) > 0 {
+		if err := t.settle(&p); err != nil {
+			return p, err
 		}
 	}
 	for i, v := range t.views {
@@ -433,6 +481,7 @@ func (t *take) finish(p pass, result *instant) (missed string, err error) {
 			return "", fmt.Errorf("can't keep a shadow of %s: %w", quote(s.source.Path), err)
 		}
 	}
+	clear(t.tooLarge)
 	result.At, result.began, result.lists = policy.TimeOf(p.began), p.began, lists
 	return "", nil
 }

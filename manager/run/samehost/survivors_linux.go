@@ -17,7 +17,8 @@ func (g Group) Survivor() (pid int) {
 		return pids[0]
 	}
 	if g.Cgroup != "" {
-		_, _ = fmt.Sscan(readText(filepath.Join(string(g.Cgroup), "cgroup.procs")), &pid)
+		// A freeze may have moved it: see icebox.Slice.
+		_, _ = fmt.Sscan(readText(g.Cgroup.file("cgroup.procs"))+" "+readText(g.Cgroup.file("regent-frozen/cgroup.procs")), &pid)
 	}
 	return pid
 }

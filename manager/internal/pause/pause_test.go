@@ -6,10 +6,12 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/regent/regent/internal/testkit/bubble"
 )
 
 func TestHangIsFoundBetweenEndlessPauses(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		c := Of(With(ctx))
 		c.Attach(NoProcesses{})

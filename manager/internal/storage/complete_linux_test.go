@@ -198,3 +198,22 @@ func TestALinkToAStampOf040DoesNotRenewItsCopy(t *testing.T) {
 		}
 	})
 }
+
+func TestAStartThatHasChangedOnlyLeftOutFilesIsUndone(t *testing.T) {
+	for file, want := range map[string]bool{"new.log": true, "cache/new": true, "deep/old.log": true, "new": false} {
+		inSite(t, func(t *testing.T, s *site) {
+			a, b, c := s.host("a@h"), s.host("b@h"), s.host("c@h")
+			s.check(errors.Join(os.Mkdir(a.path+"/deep", 0o755), os.WriteFile(a.path+"/deep/old.log", nil, 0o644)))
+			a.start()()
+			b.copyFrom(a)
+			c.copyFrom(a)
+			b.dirs[0].Except = exceptOf(t, "*.log", "cache/")
+			b.fail(func() {
+				s.check(errors.Join(os.Mkdir(b.path+"/cache", 0o755), os.WriteFile(b.path+"/"+file, []byte("new"), 0o644)))
+			})
+			if r := c.look(); (r.State == appdata.Fit) != want {
+				t.Errorf("after a write to %s: %+v", file, r)
+			}
+		})
+	}
+}

@@ -26,6 +26,7 @@ type Data struct {
 	IsJob      bool
 	Every      time.Duration // 0: regent keeps no copies
 	Bandwidth  int64         // in bytes per second; 0: no limit
+	Except     appdata.Except
 	Databases  config.DatabaseCopies
 	NumericIDs bool // even if the holder does not say so, because a node of 0.5.0 never does
 
@@ -156,7 +157,7 @@ func FindDatabase(ctx context.Context, dirs []Dir) appdata.Database {
 		if err != nil || path == "" {
 			continue
 		}
-		db, _ := dircopy.FindDatabase(ctx, path)
+		db, _ := dircopy.FindDatabase(ctx, path, dir.Except)
 		if db.Kind != "" {
 			return appdata.Database{Kind: string(db.Kind), Path: db.Path}
 		}

@@ -205,7 +205,13 @@ func (a *attempt) fetch(ctx context.Context, tried policy.Time, isLastTry bool) 
 	if err != nil || len(targets) == 0 {
 		return got, err
 	}
+	except, err := appdata.ParseExcept(begin.Except)
+	if err != nil {
+		return got, fmt.Errorf("on %s, %w", a.source.Holder, err)
+	}
+	wanted.Except = true
 	r := dircopy.Request{
+		Except:  except,
 		Targets: targets, Covers: begin.coversOf(wanted), Last: a.source.Round.Last, NumericIDs: a.data.NumericIDs || begin.NumericIDs,
 		Progress: func(_ int64, percent int) { a.percent.Store(int64(percent)) },
 	}
@@ -308,8 +314,9 @@ func (a *attempt) choose(ctx context.Context, o offer) (wanted choice, targets [
 
 func (a *attempt) commit(ctx context.Context, got fetching) error {
 	var texts [][]byte
-	for _, i := range got.wanted.Dirs {
+	for target, i := range got.wanted.Dirs {
 		e := got.end.Stamps[i]
+		e.Bare = e.Bare || got.Bare[target] // otherwise the copy would seem to have lost its files
 		e.Stamp = appdata.Dated(e.Stamp, got.verdict.At, got.blur == "")
 		text, err := TextForCopy(e)
 		if err != nil {
@@ -361,7 +368,7 @@ func (a *attempt) searchDatabase(ctx context.Context) {
 		if place.Info == nil || found.Kind != "" {
 			continue
 		}
-		if found, err = dircopy.FindDatabase(ctx, place.Path); err != nil {
+		if found, err = dircopy.FindDatabase(ctx, place.Path, a.data.Except); err != nil {
 			return
 		}
 	}

@@ -29,8 +29,9 @@ type Dir struct {
 	Locate func(context.Context) (string, error) // returns its path on this machine, or "" if it has none yet
 	Mount  bool
 	MaxLag time.Duration
-	Late   bool // see appdata.Found
-	Kept   bool // the same
+	Late   bool           // see appdata.Found
+	Kept   bool           // the same
+	Except appdata.Except // what its copies leave out
 }
 
 // ErrLate is the answer of Dir.Locate if only a start can find the directory.

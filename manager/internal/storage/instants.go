@@ -63,7 +63,7 @@ func (c *Copies) sceneOf(ctx context.Context, head policy.App) (dircopy.Scene, e
 }
 
 func (d Data) source(place Place) dircopy.Source {
-	return dircopy.Source{Path: place.Path, Seen: place.Info}
+	return dircopy.Source{Path: place.Path, Seen: place.Info, Except: d.Except}
 }
 
 // removeOldShadows is for those that an earlier run of the node has left. It may hang.

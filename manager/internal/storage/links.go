@@ -28,16 +28,18 @@ type linkSearch struct {
 }
 
 type subdirectory struct {
-	path  string
-	isTop bool
+	path   string
+	inside string // its path in the data, with a slash at the end; empty at the top
+	except appdata.Except
 }
 
 // FindLinks returns the links in dirs whose targets would stay behind, one for each target. It skips what it can't read,
 // and returns what it has found when ctx ends. The paths in moving must have no links. It blocks if a disk hangs.
-func FindLinks(ctx context.Context, dirs, moving []string) []appdata.Link {
+// except says what the copies of a directory leave out.
+func FindLinks(ctx context.Context, dirs, moving []string, except map[string]appdata.Except) []appdata.Link {
 	s := linkSearch{moving: moving, targets: map[string]bool{}}
 	for _, dir := range dirs {
-		s.waiting = append(s.waiting, subdirectory{path: dir, isTop: true})
+		s.waiting = append(s.waiting, subdirectory{path: dir, except: except[dir]})
 	}
 	for len(s.waiting) > 0 && ctx.Err() == nil {
 		next := s.waiting[0]
@@ -60,10 +62,12 @@ func (s *linkSearch) read(ctx context.Context, dir subdirectory) {
 		slices.SortFunc(entries, func(a, b fs.DirEntry) int { return strings.Compare(a.Name(), b.Name()) })
 		for _, entry := range entries {
 			path := filepath.Join(dir.path, entry.Name())
+			inside := dir.inside + entry.Name()
 			switch {
-			case dir.isTop && !appdata.IsData(entry.Name()):
+			case dir.inside == "" && !appdata.IsData(entry.Name()):
+			case dir.except.LeavesOut(inside, entry.IsDir()):
 			case entry.IsDir():
-				s.waiting = append(s.waiting, subdirectory{path: path})
+				s.waiting = append(s.waiting, subdirectory{path, inside + "/", dir.except})
 			case entry.Type() == fs.ModeSymlink:
 				s.judge(path)
 			}

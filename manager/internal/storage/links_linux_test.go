@@ -6,6 +6,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/regent/regent/internal/policy/appdata"
 )
 
 // fewLooks is a context that ends after some calls of Err.
@@ -31,10 +33,14 @@ func TestASearchThatEndsEarlyHasFoundTheLinksNearTheTop(t *testing.T) {
 	must(t, os.Symlink(t.TempDir(), first+"/base/0/deep/link"))
 	must(t, os.Symlink(t.TempDir(), second+"/pg_tblspc/1"))
 	dirs := []string{first, second}
-	if got := FindLinks(&fewLooks{t.Context(), 50}, dirs, dirs); len(got) != 1 || got[0].Path != second+"/pg_tblspc/1" {
+	if got := FindLinks(&fewLooks{t.Context(), 50}, dirs, dirs, nil); len(got) != 1 || got[0].Path != second+"/pg_tblspc/1" {
 		t.Errorf("a short search finds %v", got)
 	}
-	if got := FindLinks(t.Context(), dirs, dirs); len(got) != 2 {
+	if got := FindLinks(t.Context(), dirs, dirs, nil); len(got) != 2 {
 		t.Errorf("a whole search finds %v", got)
+	}
+	except := map[string]appdata.Except{first: exceptOf(t, "/base/*/deep/")}
+	if got := FindLinks(t.Context(), dirs, dirs, except); len(got) != 1 {
+		t.Errorf("a search with copy_except finds %v", got)
 	}
 }

@@ -48,6 +48,7 @@ func (c *Copier) serve(ctx context.Context, conn net.Conn) error {
 	if begin.NumericIDs, err = data.KeepsNumbers(ctx); err != nil {
 		return refuse(conn, err)
 	}
+	begin.Except = data.Except.Texts()
 	var camera *dircopy.Camera
 	if data.PauseMax > 0 {
 		camera, begin.Instants = c.node.cameraOf(data.Group), true
@@ -59,6 +60,9 @@ func (c *Copier) serve(ctx context.Context, conn net.Conn) error {
 	if err != nil {
 		return err
 	}
+	if !wanted.Except { // a standby of 0.5.0 gets all files, because it would remove those that the list lacks
+		data.Except = appdata.Except{}
+	}
 	var sources []dircopy.Source
 	for _, i := range wanted.Dirs {
 		if i < 0 || i >= len(places) || places[i].Info == nil {
@@ -66,6 +70,9 @@ func (c *Copier) serve(ctx context.Context, conn net.Conn) error {
 		}
 		source := data.source(places[i])
 		source.TopOnly = begin.Stamps[i].Empty
+		if err := c.keeper.NoteLeftOut(source); err != nil { // a full disk must not stop the copy of a move
+			c.log.Debug("the node can't note the patterns of copy_except", "cause", err)
+		}
 		sources = append(sources, source)
 	}
 	if err := dircopy.Serve(ctx, limited{conn, ctx, c.limiter}, sources, camera); err != nil {

@@ -132,7 +132,7 @@ func TestNoCopyIsFinalWhileAnotherMemberRuns(t *testing.T) {
 			t.Errorf("the offer has final %d, want %d", got, want)
 		}
 	}
-	release, err := h.Hold(t.Context(), "php")
+	release, err := h.Hold(t.Context(), "php", nil)
 	must(t, err)
 	wantFinal(0)
 	release()
@@ -143,7 +143,7 @@ func TestAStampCoversOnlyTheMembersThatHaveRunWithIt(t *testing.T) {
 	h := newHolder(t)
 	file := filepath.Join(h.dir, FileName("web"))
 	coversAfter := func(run func()) bool {
-		release, err := h.Hold(t.Context(), "php")
+		release, err := h.Hold(t.Context(), "php", nil)
 		must(t, err)
 		run()
 		old := time.Unix(1e9, 0)

@@ -29,6 +29,8 @@ type offer struct {
 
 	NumericIDs bool `json:"numeric_ids,omitempty"` // the holder decides, because a standby may lack the app's unit
 	Instants   bool `json:"instants,omitempty"`    // the holder answers a dircopy.Wish
+
+	Except []string `json:"except,omitempty"` // the holder decides, because the files of two nodes may differ
 }
 
 // coversOf returns the covers of the chosen directories.
@@ -44,6 +46,8 @@ func (o offer) coversOf(c choice) (covers []dircopy.Cover) {
 
 type choice struct {
 	Dirs []int `json:"dirs"` // indexes into the offer, so that no standby names a path
+
+	Except bool `json:"except,omitempty"` // the standby follows the offer's patterns
 }
 
 type message interface{ request | offer | choice }

@@ -34,7 +34,7 @@ func (o *owner) noteBaseline(d Dir, dir *opened, before appdata.Before) {
 		if err != nil {
 			return err
 		}
-		names, err := dir.hashNames()
+		names, err := dir.hashNames(d.Except)
 		if err == nil {
 			o.baselines[dir.Name] = baseline{before, d, names, changeTime(info), time.Now()}
 		}
@@ -46,7 +46,7 @@ func (o *owner) noteBaseline(d Dir, dir *opened, before appdata.Before) {
 // namesMax keeps a large directory from delaying a failover.
 const namesMax = 100_000
 
-func (o *opened) hashNames() (none [sha256.Size]byte, _ error) {
+func (o *opened) hashNames(except appdata.Except) (none [sha256.Size]byte, _ error) {
 	dir, err := o.root.Open(".")
 	if err != nil {
 		return none, err
@@ -58,9 +58,19 @@ func (o *opened) hashNames() (none [sha256.Size]byte, _ error) {
 	} else if len(names) == namesMax {
 		return none, errors.New("too many files")
 	}
-	names = slices.DeleteFunc(names, func(name string) bool { return !appdata.IsData(name) })
+	names = slices.DeleteFunc(names, func(name string) bool { return !appdata.IsData(name) || o.leavesOut(except, name) })
 	slices.Sort(names)
 	return sha256.Sum256([]byte(strings.Join(names, "/"))), nil
+}
+
+// leavesOut reads the kind of a file only if that matters, because a start waits for it.
+func (o *opened) leavesOut(except appdata.Except, name string) bool {
+	asFile := except.LeavesOut(name, false)
+	if asFile == except.LeavesOut(name, true) {
+		return asFile
+	}
+	info, err := o.root.Lstat(name)
+	return err == nil && except.LeavesOut(name, info.IsDir())
 }
 
 var errChanged = errors.New("the data has changed")
@@ -72,18 +82,19 @@ func (o *opened) checkUnchanged(ctx context.Context, b baseline) error {
 	if setBack > time.Millisecond { // a later change may have an earlier time
 		b.stamped = b.stamped.Add(-setBack)
 	}
-	if names, err := o.hashNames(); err != nil {
+	if names, err := o.hashNames(b.dir.Except); err != nil {
 		return err
 	} else if names != b.names {
 		return errChanged
 	}
 	return fs.WalkDir(o.root.FS(), ".", func(path string, entry fs.DirEntry, err error) error {
-		switch {
-		case err != nil || path == ".":
+		if err != nil || path == "." {
 			return err
-		case !appdata.IsData(path) && entry.IsDir():
+		}
+		switch isCopied := appdata.IsData(path) && !b.dir.Except.LeavesOut(path, entry.IsDir()); {
+		case !isCopied && entry.IsDir():
 			return fs.SkipDir
-		case !appdata.IsData(path):
+		case !isCopied:
 			return nil
 		}
 		info, err := entry.Info()

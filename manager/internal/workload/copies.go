@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/manager/internal/pause"
 	"github.com/regent/regent/manager/internal/storage"
 	"github.com/regent/regent/manager/run"
@@ -44,12 +45,17 @@ func (b copyBar) Take(h Host, i *run.Instance, s run.Start) (func() error, error
 	}, err
 }
 
+func (d Definition) except() appdata.Except {
+	except, _ := appdata.ParseExcept(d.CopyExcept) // the configuration has checked it; otherwise all is copied
+	return except
+}
+
 // Copied describes the app's data for its watch and its copies.
 func (w Workload) Copied() storage.Data {
 	d := w.def
 	group, pauseMax := d.copiedTogether()
 	return storage.Data{
-		Dirs: w.VisibleData(), IsJob: d.Schedule.IsSet(),
+		Dirs: w.VisibleData(), IsJob: d.Schedule.IsSet(), Except: d.except(),
 		Every: d.CopyEvery, Bandwidth: int64(d.CopyBandwidth), Databases: d.DatabaseCopies,
 		Group: group, PauseMax: pauseMax, InProcess: d.InGo != nil || d.GroupInGo,
 		NumericIDs: d.Compose != "", // the users of a container are not those of its machine

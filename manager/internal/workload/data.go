@@ -24,8 +24,12 @@ func (d Definition) stamped() (dirs []storage.Dir) {
 			dirs = append(dirs, storage.Dir{Name: m.Path, Locate: d.locator(config.Storage(m.Path)), Mount: true})
 		}
 	}
+	except := d.except()
 	for _, s := range d.Data {
-		dirs = append(dirs, storage.Dir{Name: string(s), Locate: d.locator(s), MaxLag: d.MaxLag, Late: disks{d}.groupMayAttach() && d.CopyEvery == 0, Kept: d.CopyEvery > 0})
+		dirs = append(dirs, storage.Dir{
+			Name: string(s), Locate: d.locator(s), MaxLag: d.MaxLag,
+			Late: disks{d}.groupMayAttach() && d.CopyEvery == 0, Kept: d.CopyEvery > 0, Except: except,
+		})
 	}
 	return dirs
 }

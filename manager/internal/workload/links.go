@@ -44,7 +44,11 @@ func (w Workload) LinksOut(ctx context.Context) []appdata.Link {
 		ctx, cancel = context.WithTimeout(ctx, diskSearchMax)
 		defer cancel()
 	}
-	return storage.FindLinks(ctx, dirs, moving)
+	except := map[string]appdata.Except{}
+	for _, dir := range w.VisibleData() {
+		except[dir.Name] = dir.Except
+	}
+	return storage.FindLinks(ctx, dirs, moving, except)
 }
 
 // dirsOf returns the paths in the keys "data" and "mount".

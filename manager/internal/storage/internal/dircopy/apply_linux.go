@@ -57,7 +57,7 @@ func (a *applier) subtree(e entry) (stays bool, err error) {
 			d.allowWrites()
 		}
 	}
-	stays = e.step != remove
+	stays = e.step != remove || e.ours.is(shelter)
 	for isBelow(a.entries.head.path, e.path) {
 		childStays, err := a.subtree(a.entries.pop())
 		if err != nil {
@@ -77,8 +77,19 @@ func (a *applier) subtree(e entry) (stays bool, err error) {
 		err = a.finishDir(e)
 	case e.step == place:
 		err = a.moveIn(e)
+	case e.ours.is(shelter):
+		err = a.syncShelter(e)
 	}
 	return stays, about(e.path, err)
+}
+
+// syncShelter makes the removals in a directory durable. Somebody may have removed the directory since the plan was made.
+func (a *applier) syncShelter(e entry) error {
+	now, err := a.target.stat(e.path)
+	if now.isDir() {
+		a.changed.add(e.path)
+	}
+	return err
 }
 
 // placeDir moves a new directory in as a whole, or gives an old one its new attributes.

@@ -34,6 +34,7 @@ type listing struct {
 	entries []byte // encoded
 	topTime int64
 	inode   int64
+	except  appdata.Except
 }
 
 // Camera takes the instants of one group. Its methods may be called from any goroutine.

@@ -3,15 +3,18 @@ package dircopy
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
+	"strings"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/regent/regent/internal/disk"
+	"github.com/regent/regent/internal/policy/appdata"
 )
 
 // engine is the kind of database that a file belongs to.
@@ -22,11 +25,18 @@ const (
 	sqlite
 	postgres
 	mariadb
+	lmdb
+	bbolt
 )
 
-var engineNames = map[engine]string{sqlite: "SQLite", postgres: "PostgreSQL", mariadb: "MariaDB"}
+var engineNames = map[engine]string{sqlite: "SQLite", postgres: "PostgreSQL", mariadb: "MariaDB", lmdb: "LMDB", bbolt: "bbolt"}
 
-const sqliteHeader = "SQLite format 3\x00"
+const (
+	sqliteHeader = "SQLite format 3\x00"
+	lmdbMagic    = 0xBEEFC0DE
+	bboltMagic   = 0xED0CDAED
+	headerSize   = 20 // bytes
+)
 
 func engineOf(f found, header func(found) string) engine {
 	switch {
@@ -36,8 +46,25 @@ func engineOf(f found, header func(found) string) engine {
 		return postgres
 	case f.name == "ibdata1" || f.name == "aria_log_control" || f.name == "ib_logfile0":
 		return mariadb
-	case f.size > 0 && f.size%512 == 0 && header(f) == sqliteHeader: // it consists of whole pages
+	case f.size > 0 && f.size%512 == 0: // it consists of whole pages
+		return engineByHeader(header(f))
+	case strings.HasSuffix(f.name, ".mdb"): // with MDB_WRITEMAP, it has the size that the app has chosen
+		return engineByHeader(header(f))
+	}
+	return noEngine
+}
+
+func engineByHeader(header string) engine {
+	hasMagic := func(offset int, magic uint32) bool {
+		return len(header) == headerSize && binary.NativeEndian.Uint32([]byte(header[offset:])) == magic
+	}
+	switch {
+	case strings.HasPrefix(header, sqliteHeader):
 		return sqlite
+	case hasMagic(16, lmdbMagic) || hasMagic(12, lmdbMagic): // the header of a page is shorter on 32 bits
+		return lmdb
+	case hasMagic(16, bboltMagic):
+		return bbolt
 	}
 	return noEngine
 }
@@ -49,7 +76,7 @@ func readHeader(f found) string {
 		return ""
 	}
 	defer func() { _ = unix.Close(fd) }()
-	var header [len(sqliteHeader)]byte
+	var header [headerSize]byte
 	n, _ := unix.Read(fd, header[:])
 	return string(header[:max(n, 0)])
 }
@@ -63,7 +90,7 @@ func readHeaderInChild(ctx context.Context, f found) string {
 	file := os.NewFile(uintptr(fd), f.name)
 	defer release(file)
 	var header bytes.Buffer
-	cmd := exec.Command("head", "-c", strconv.Itoa(len(sqliteHeader)), procPath(3))
+	cmd := exec.Command("head", "-c", strconv.Itoa(headerSize), procPath(3))
 	cmd.ExtraFiles, cmd.Stdout = []*os.File{file}, &header
 	if run(ctx, cmd) != nil {
 		return ""
@@ -81,7 +108,7 @@ func openInodes() map[int64]bool {
 }
 
 // FindDatabase returns the first database in a directory. A missing directory has none.
-func FindDatabase(ctx context.Context, path string) (Database, error) {
+func FindDatabase(ctx context.Context, path string, except appdata.Except) (Database, error) {
 	root, err := resolve(path, false)
 	if err != nil {
 		return Database{}, about(path, unlessGone(err))
@@ -95,7 +122,7 @@ func FindDatabase(ctx context.Context, path string) (Database, error) {
 		return readHeader(f)
 	}
 	var first Database
-	_, err = walk(root, func(f found) error {
+	_, err = walk(root, skipping(except), func(f found) error {
 		if e := engineOf(f, header); e != noEngine {
 			first = Database{engineNames[e], filepath.Join(path, f.path)}
 			return fs.SkipAll

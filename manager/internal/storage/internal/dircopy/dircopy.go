@@ -9,6 +9,7 @@ import (
 	"errors"
 	"io/fs"
 
+	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/policy"
 )
 
@@ -21,18 +22,17 @@ var (
 
 // Database is a database among the data. The zero value means none.
 type Database struct {
-	Kind string // "SQLite", "PostgreSQL" or "MariaDB"
+	Kind string // such as "SQLite" or "LMDB"
 	Path string // of the file that gives it away, including the data's directory
 }
 
 // Source is a directory of the holder.
 type Source struct {
 	Path    string
-	Seen    fs.FileInfo // unless nil, Serve refuses if Path no longer leads to this directory
-	TopOnly bool        // copy only the directory itself, as if it were empty
+	Seen    fs.FileInfo    // unless nil, Serve refuses if Path no longer leads to this directory
+	TopOnly bool           // copy only the directory itself, as if it were empty
+	Except  appdata.Except // the standby's Request must have the same
 }
-
-func (s Source) leavesOut(path string, isDir bool) bool { return false }
 
 // Cover is what keeps other users from a directory of the holder. A standby needs it to make the missing parents of its copy.
 // It travels as JSON. The zero value makes public ones.
@@ -75,10 +75,11 @@ type Target struct {
 
 // Request describes one copy.
 type Request struct {
-	Targets    []Target // in the order of the sources
-	Covers     []Cover  // in the same order; a holder of 0.5.0 sends none
-	Last       bool     // the app has ended, and waits for this copy
-	NumericIDs bool     // users and groups keep their numbers, not their names
+	Targets    []Target       // in the order of the sources
+	Covers     []Cover        // in the same order; a holder of 0.5.0 sends none
+	Last       bool           // the app has ended, and waits for this copy
+	NumericIDs bool           // users and groups keep their numbers, not their names
+	Except     appdata.Except // that of the sources
 
 	// Wish, unless nil, asks for an instant. Only a holder that has offered instants knows that question.
 	Wish *Wish

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/policy"
 )
 
@@ -16,7 +17,9 @@ func Check() error {
 }
 
 // FindDatabase refuses like Check.
-func FindDatabase(context.Context, string) (Database, error) { return Database{}, Check() }
+func FindDatabase(context.Context, string, appdata.Except) (Database, error) {
+	return Database{}, Check()
+}
 
 // CoverOf refuses like Check.
 func CoverOf(string) (Cover, error) { return Cover{}, Check() }
@@ -44,6 +47,7 @@ type Fetched struct {
 	Database Database
 	Verdict  Verdict
 	Blur     string
+	Bare     []bool
 }
 
 // NewKeeper returns a Keeper that refuses to fetch.
@@ -51,6 +55,7 @@ func NewKeeper(policy.App, string) *Keeper { return &Keeper{} }
 
 func (*Keeper) Fetch(context.Context, io.ReadWriter, Request) (*Fetched, error) { return nil, Check() }
 func (*Keeper) Tidy(context.Context) error                                      { return nil }
+func (*Keeper) NoteLeftOut(Source) error                                        { return nil }
 func (*Keeper) Recover() error                                                  { return nil }
 func (*Keeper) Settle(context.Context) error                                    { return nil }
 func (*Keeper) Aside() []string                                                 { return nil }

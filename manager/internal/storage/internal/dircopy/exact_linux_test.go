@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/internal/testkit/scope"
 )
 
@@ -217,7 +218,7 @@ func TestAWalkNoticesARenameBehindIt(t *testing.T) {
 	root, err := resolve(p.source, false)
 	p.must(err)
 	defer root.close()
-	stirred, err := walk(root, func(f found) error {
+	stirred, err := walk(root, skipping(), func(f found) error {
 		if f.path == "new" {
 			p.sh(`mv new/1 cur`)
 		}
@@ -234,7 +235,7 @@ func TestDatabasesAreFound(t *testing.T) {
 	p := newPair(t)
 	for name, kind := range map[string]string{"any.name": "SQLite", "PG_VERSION": "PostgreSQL", "ibdata1": "MariaDB"} {
 		p.sh(`rm -rf d; mkdir d; truncate -s 4096 a; printf 'SQLite format 3' >d/` + name + `; truncate -s 4096 d/*`)
-		got, err := FindDatabase(t.Context(), p.source)
+		got, err := FindDatabase(t.Context(), p.source, appdata.Except{})
 		if err != nil || got != (Database{kind, p.source + "/d/" + name}) {
 			t.Errorf("%s: got %v, %v", name, got, err)
 		}
@@ -260,7 +261,7 @@ func TestAGoAppKeepsTheLocksOfItsDatabase(t *testing.T) {
 	lock := unix.Flock_t{Type: unix.F_WRLCK}
 	p.must(unix.FcntlFlock(f.Fd(), unix.F_SETLK, &lock))
 	p.copy()
-	got, err := FindDatabase(t.Context(), p.source)
+	got, err := FindDatabase(t.Context(), p.source, appdata.Except{})
 	p.must(err)
 	p.must(unix.FcntlFlock(f.Fd(), unix.F_OFD_GETLK, &lock))
 	if got.Kind != "SQLite" || lock.Type != unix.F_WRLCK {

@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// families has the databases of a target: the file of SQLite, or the directory of the others. The value says whether it is set aside.
+// families has the databases of a target: the file of SQLite, LMDB or bbolt, or the directory of the others. The value says whether it is set aside.
 type families map[string]bool
 
 // of returns the database that a path belongs to, or "".
@@ -16,8 +16,14 @@ func (all families) of(path string) (family string) {
 	if len(all) == 0 {
 		return ""
 	}
-	for _, suffix := range []string{"", "-wal", "-shm", "-journal"} {
+	for _, suffix := range []string{"", "-wal", "-shm", "-journal", "-lock"} {
 		main := strings.TrimSuffix(path, suffix)
+		if _, ok := all[main]; ok {
+			family = main
+		}
+	}
+	if parent, name := split(path); name == "lock.mdb" {
+		main := pathIn(parent, "data.mdb")
 		if _, ok := all[main]; ok {
 			family = main
 		}
@@ -33,10 +39,10 @@ func (all families) of(path string) (family string) {
 
 func (f *fetch) findFamilies() error {
 	f.families = families{}
-	_, err := walk(f.target.root, func(file found) error {
+	_, err := walk(f.target.root, skipping(f.except), func(file found) error {
 		switch engineOf(file, readHeader) {
 		case noEngine:
-		case sqlite:
+		case sqlite, lmdb, bbolt:
 			f.families[file.path] = false
 		default:
 			parent, _ := split(file.path)

@@ -1,6 +1,12 @@
 package dircopy
 
-import "testing"
+import (
+	"encoding/binary"
+	"os"
+	"testing"
+
+	"github.com/regent/regent/internal/policy/appdata"
+)
 
 func TestADatabaseIsSetAsideAsAWhole(t *testing.T) {
 	t.Parallel()
@@ -13,4 +19,37 @@ func TestADatabaseIsSetAsideAsAWhole(t *testing.T) {
 	p.expect(p.target, p.describe(p.source))
 	p.sh(`echo later | tee -a "$T/pg/conf" "$T/a.db"; cd "$B"/b/*.set-aside-*; cmp a.db "$S/a.db"; rm a.db; rmdir pg/empty`)
 	p.expectAside("a.db-wal=2", "pg/PG_VERSION=1", "pg/base/1/PG_VERSION=1", "pg/base/1/table=2", "pg/conf=1")
+}
+
+// The numbers are from files of LMDB 0.9 and bbolt 1.5.
+func TestLMDBAndBboltAreDatabases(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		kind, file, lock string
+		magic            uint32
+		size             int
+	}{
+		{"LMDB", "data.mdb", "lock.mdb", 0xBEEFC0DE, 12289},
+		{"LMDB", "index", "index-lock", 0xBEEFC0DE, 12288},
+		{"bbolt", "state", "", 0xED0CDAED, 16384},
+	} {
+		p := newPair(t)
+		content := make([]byte, tt.size)
+		binary.NativeEndian.PutUint32(content[16:], tt.magic)
+		p.must(os.WriteFile(p.source+"/"+tt.file, content, 0o644))
+		want := Database{tt.kind, p.source + "/" + tt.file}
+		if got, err := FindDatabase(t.Context(), p.source, appdata.Except{}); got != want {
+			t.Errorf("got %v and %v, want %v", got, err, want)
+		}
+		if tt.lock == "" {
+			continue
+		}
+		p.sh(`echo 1 | tee other ` + tt.lock + `; mkdir "$B/b"; cp -a . "$T"; printf x | dd of="$T/` + tt.file + `" conv=notrunc`)
+		p.request.Targets[0].Unique = true
+		if got := p.copy().Database.Kind; got != tt.kind {
+			t.Errorf("the copy has %q, want %s", got, tt.kind)
+		}
+		p.sh(`rm "$B"/b/*.set-aside-*/` + tt.file)
+		p.expectAside(tt.lock + "=1")
+	}
 }

@@ -28,6 +28,7 @@ type Fetched struct {
 	Database Database // the first one in the copy
 	Verdict  Verdict  // the answer to the Wish
 	Blur     string   // why the copy is not the instant of the Verdict
+	Bare     []bool   // for each target: all of its files are left out
 
 	keeper  *Keeper
 	changes []change
@@ -112,7 +113,7 @@ func (k *Keeper) fetchAll(t *talk, r Request, m *meter, result *Fetched) error {
 			site: s, talk: t, meter: m, files: scanner{advance: t.advance},
 			question: question{Source: i, Sources: len(r.Targets), Last: r.Last},
 			unique:   target.Unique, ownStamp: target.OwnStamp, until: target.Until, numericIDs: r.NumericIDs,
-			change:    change{Path: target.Path},
+			change: change{Path: target.Path}, except: r.Except, shelters: map[string]bool{},
 			isInstant: r.Wish != nil && result.Blur == "", onlyInstant: r.OnlyInstant,
 		}
 		err = f.run(appdata.FilePrefix + string(k.app))
@@ -120,7 +121,12 @@ func (k *Keeper) fetchAll(t *talk, r Request, m *meter, result *Fetched) error {
 		if err != nil {
 			return about(target.Path, err)
 		}
+		isBare, err := f.isBare()
+		if err != nil {
+			return about(target.Path, err)
+		}
 		m.finishTarget()
+		result.Bare = append(result.Bare, isBare)
 		result.Blur = cmp.Or(result.Blur, f.blur)
 		result.changes = append(result.changes, f.change)
 		if result.Database == (Database{}) {
@@ -162,6 +168,8 @@ type fetch struct {
 	unique, ownStamp bool
 	until            policy.Time
 	numericIDs       bool
+	except           appdata.Except
+	shelters         map[string]bool // the directories of the target that have a left-out file below them
 
 	isInstant   bool // the list is that of an instant, and no file has differed from it so far
 	onlyInstant bool
@@ -188,6 +196,9 @@ func (f *fetch) run(stampName string) error {
 			return err
 		}
 		_ = os.Remove(string(f.former)) // there may be none
+	}
+	if !disk.Missing(string(f.record)) { // it lacks the withheld files now
+		_ = os.Remove(f.withheld) // there may be none
 	}
 	if f.unique {
 		if err := f.findFamilies(); err != nil {

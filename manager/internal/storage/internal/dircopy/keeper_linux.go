@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/regent/regent/internal/async"
@@ -21,11 +22,12 @@ const (
 	asideFile   = "aside.json"   // the directories with files that were set aside
 )
 
-// Keeper is the standby's end for one app. Only Aside may be called while another method runs.
+// Keeper is the standby's end for one app. Only Aside and NoteLeftOut may be called while another method runs.
 type Keeper struct {
 	app      policy.App
 	stateDir string
 	busy     chan struct{} // full while a call works; on a hanging disk, that outlasts the call
+	noting   sync.Mutex    // for NoteLeftOut
 
 	fetched   *Fetched // what Commit may still use
 	committed []change // since the last Tidy
@@ -53,7 +55,7 @@ func (k *Keeper) alone(ctx context.Context, work func() error) error {
 	})
 }
 
-func save[T []string | journal](path string, value T) error {
+func save[T []string | [][]string | journal](path string, value T) error {
 	text, err := json.Marshal(value)
 	if err != nil {
 		return err

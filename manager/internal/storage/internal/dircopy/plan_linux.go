@@ -6,15 +6,17 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/regent/regent/internal/policy/appdata"
 )
 
 // ownFiles lists the target.
-func (f *fetch) ownFiles(add func(entry) error) error {
+func (f *fetch) ownFiles(skip filter, add func(entry) error) error {
 	v, err := topVersion(f.target.root)
 	if err != nil {
 		return err
@@ -23,7 +25,7 @@ func (f *fetch) ownFiles(add func(entry) error) error {
 	if err := add(entry{path: top, ours: v}); err != nil {
 		return err
 	}
-	_, err = walk(f.target.root, func(file found) error {
+	_, err = walk(f.target.root, skip, func(file found) error {
 		if err := f.talk.advance(); err != nil {
 			return err
 		}
@@ -50,7 +52,7 @@ func (f *fetch) recordOwnFiles(stampName string) error {
 	defer former.stop()
 	newer := "" // the last name that is newer than the stamp; a moved directory brings files with old ctimes
 	return f.record.write(true, func(add func(entry) error) error {
-		return f.ownFiles(func(e entry) error {
+		return f.ownFiles(f.skipWithheld(), func(e entry) error {
 			isNewer := isBelow(e.path, newer)
 			if !isNewer && e.path != top && e.ours.ctime > covered {
 				isNewer, newer = true, e.path
@@ -70,14 +72,18 @@ func (f *fetch) makePlan(plan func(listing producer, add func(entry) error) erro
 	}
 	answer := &stream{talk: f.talk}
 	clear(f.links)
+	var removedDirs []string // one that is a shelter stays, but only the whole walk shows that
 	err := f.plan.write(false, func(add func(entry) error) error {
 		return plan(checked(decode(answer)), func(e entry) error {
 			if e.step == compare && f.target.hasCapability(e.path) {
 				e.step = transfer
 			}
-			if e.step == keep {
+			switch {
+			case e.step == keep:
 				f.noteDatabase(e)
-			} else {
+			case e.step == remove && e.ours.isDir() && !f.change.Files:
+				removedDirs = append(removedDirs, e.path)
+			default:
 				f.change.Files = true
 			}
 			if e.step.needsRsync() && e.theirs.is(linked) {
@@ -88,6 +94,9 @@ func (f *fetch) makePlan(plan func(listing producer, add func(entry) error) erro
 	})
 	if err != nil {
 		return err
+	}
+	if slices.ContainsFunc(removedDirs, func(path string) bool { return !f.shelters[path] }) {
+		f.change.Files = true
 	}
 	if _, err := io.Copy(io.Discard, answer); err != nil {
 		return err
@@ -143,7 +152,8 @@ func (f *fetch) firstPlan(listing producer, add func(entry) error) error {
 	record := read(f.record.each) // what a missing or damaged record lacks counts as foreign
 	defer record.stop()
 	otherNames := false
-	return join(f.ownFiles, listing, func(e, listed entry) error {
+	own := func(add func(entry) error) error { return f.ownFiles(f.skipAndShelter, add) }
+	return join(own, listing, func(e, listed entry) error {
 		e.theirs = listed.theirs
 		last := record.take(e.path).committed()
 		if e.path == top {
@@ -226,6 +236,8 @@ func (f *fetch) seal() error {
 			e.step = remove
 		} else if f.hasEscaped(*e) {
 			e.step, e.theirs = keep, version{}
+		} else if e.step == remove && f.shelters[e.path] {
+			e.ours.traits |= shelter
 		}
 		if e.step != remove {
 			f.noteDatabase(*e)
@@ -252,6 +264,23 @@ func (f *fetch) seal() error {
 		}
 	}
 	return nil
+}
+
+// isBare reports whether the patterns have left nothing to copy.
+func (f *fetch) isBare() (bool, error) {
+	if f.except.Equal(appdata.Except{}) {
+		return false, nil
+	}
+	err := f.plan.each(func(e entry) error {
+		if e.path != top && e.step != remove {
+			return fs.SkipAll
+		}
+		return nil
+	})
+	if err == fs.SkipAll {
+		return false, nil
+	}
+	return err == nil, err
 }
 
 // hasEscaped reports whether the app may have renamed a file faster than the passes could follow.

@@ -81,14 +81,15 @@ func dataNames(d dir, path string) ([]string, error) {
 }
 
 // look returns the item of a name. Its version is zero if the name has gone, or if it is left out.
-func (v *view) look(d dir, path string) (it item, isLeftOut bool, err error) {
+func (v *view) look(d dir, path string) (it item, skip bool, err error) {
 	_, name := split(path)
 	it.path = path
-	if it.version, err = d.stat(name); err != nil || !it.exists() {
-		return it, false, about(path, err)
-	}
-	if v.source.leavesOut(path, it.isDir()) {
+	it.version, err = d.stat(name)
+	if isLeftOut(v.source.Except, path, it.version, err) {
 		return item{}, true, nil
+	}
+	if err != nil || !it.exists() {
+		return it, false, about(path, err)
 	}
 	if err := checkCopyable(path, it.version); err != nil {
 		return it, false, err
@@ -234,7 +235,7 @@ func (v *view) walk(pass int) (*listing, *survey, error) {
 			v.forget(inode)
 		}
 	}
-	return &listing{entries: encoded.Bytes(), topTime: root.mtime, inode: root.inode}, s, nil
+	return &listing{entries: encoded.Bytes(), topTime: root.mtime, inode: root.inode, except: v.source.Except}, s, nil
 }
 
 func (s *survey) miss(it item) {

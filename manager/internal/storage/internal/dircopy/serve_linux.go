@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/regent/regent/internal/async"
@@ -81,6 +82,11 @@ func answerWish(t *talk, body []byte, sources []Source, camera *Camera) (*instan
 		return nil, errBadFrame
 	}
 	taken, err := camera.get(t, wish)
+	if err == nil && taken.hasOtherPatterns(sources) { // the key has changed since a shared instant
+		taken.release()
+		camera.epoch.Add(1)
+		taken, err = camera.get(t, wish)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -89,8 +95,19 @@ func answerWish(t *talk, body []byte, sources []Source, camera *Camera) (*instan
 			return taken, about(s.Path, errors.New("it has appeared after the instant"))
 		}
 	}
+	if taken.hasOtherPatterns(sources) {
+		return taken, errors.New("copy_except has changed during the copy")
+	}
 	taken.Why = appdata.Shorten(taken.Why)
 	return taken, sendJSON(t, instantFrame, taken.Verdict)
+}
+
+// hasOtherPatterns guards the standby, which removes each file that neither the list nor its patterns have.
+func (i *instant) hasOtherPatterns(sources []Source) bool {
+	return i.At != 0 && slices.ContainsFunc(sources, func(s Source) bool {
+		list := i.lists[s.Path]
+		return list != nil && !list.except.Equal(s.Except)
+	})
 }
 
 func (s Source) answer(t *talk, kind frameKind, q question, taken *instant, camera *Camera) error {
@@ -179,7 +196,7 @@ func (s Source) sendList(t *talk, root dir, last bool, result summary) error {
 		if err := add(entry{path: top, theirs: v}); err != nil || s.TopOnly {
 			return err
 		}
-		result.Stirred, err = listFiles(t, root, last, add)
+		result.Stirred, err = s.listFiles(t, root, last, add)
 		return err
 	})
 	if err != nil {
@@ -191,7 +208,7 @@ func (s Source) sendList(t *talk, root dir, last bool, result summary) error {
 	return sendJSON(t, summaryFrame, result)
 }
 
-func listFiles(t *talk, root dir, last bool, add func(entry) error) (stirred bool, err error) {
+func (s Source) listFiles(t *talk, root dir, last bool, add func(entry) error) (stirred bool, err error) {
 	mapped := recentMappings()
 	files := scanner{advance: t.advance}
 	var forYoung, forAll budget
@@ -199,7 +216,7 @@ func listFiles(t *talk, root dir, last bool, add func(entry) error) (stirred boo
 		forYoung, forAll = youngBudget, sumBudget(root)
 	}
 	began := time.Now()
-	return walk(root, func(f found) error {
+	return walk(root, skipping(s.Except), func(f found) error {
 		f.traits |= mapped.doubts(f, began)
 		young := f.ctime > began.UnixNano()-int64(youngAge)
 		if young && forYoung.spend(f.version) || forAll.spend(f.version) {

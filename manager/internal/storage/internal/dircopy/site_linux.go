@@ -38,11 +38,13 @@ type lists struct {
 	plan   listFile // of the copy under way
 	record listFile // the plan of the last commit
 	former listFile // the record from before the app ran here
+
+	withheld string // the file with the patterns of the copies that this node has served since
 }
 
 func (k *Keeper) listsOf(path string) lists {
 	base := listFile(filepath.Join(k.stateDir, digest(path)))
-	return lists{base + ".plan", base + ".record", base + ".former"}
+	return lists{base + ".plan", base + ".record", base + ".former", string(base) + ".except"}
 }
 
 // site is an open target.
@@ -198,7 +200,7 @@ func (s *site) saveSpares(ctx context.Context) error {
 	}
 	spares := tree{root: root, create: true}
 	defer spares.close()
-	_, err = walk(stage, func(f found) error {
+	_, err = walk(stage, skipping(), func(f found) error {
 		if ctx.Err() != nil || !f.isRegular() || f.is(linked) {
 			return ctx.Err()
 		}

@@ -20,7 +20,7 @@ const (
 )
 
 var (
-	errMount   = errors.New("a mount point or a subvolume inside the data can't be copied. Mount it outside the data")
+	errMount   = errors.New("a mount point or a subvolume inside the data can't be copied. Mount it outside the data, or leave it out with copy_except")
 	errTooLong = fmt.Errorf("this path is too long to be copied: the limit is %d bytes. Shorten or remove it", pathMax)
 	errTooDeep = fmt.Errorf("this path is too deep to be copied: the limit is %d levels. Move it up, or remove it", depthMax)
 )
@@ -47,6 +47,7 @@ type found struct {
 }
 
 type walker struct {
+	skip    filter
 	visit   func(found) error
 	began   int64
 	device  uint64
@@ -55,8 +56,8 @@ type walker struct {
 
 // walk visits all data below root, each directory before its sorted names. It reports whether a directory has changed
 // meanwhile in such a way that the walk may have missed a renamed file.
-func walk(root dir, visit func(found) error) (stirred bool, err error) {
-	w := walker{visit: visit, began: time.Now().Add(-tick).UnixNano(), device: root.device()}
+func walk(root dir, skip filter, visit func(found) error) (stirred bool, err error) {
+	w := walker{skip: skip, visit: visit, began: time.Now().Add(-tick).UnixNano(), device: root.device()}
 	err = w.children(root, "")
 	return w.stirred, err
 }
@@ -92,6 +93,8 @@ func (w *walker) children(d dir, prefix string) error {
 func (w *walker) child(d dir, name, path string) error {
 	v, err := d.stat(name)
 	switch {
+	case w.skip(path, v, err):
+		return nil
 	case err != nil:
 		return about(path, err)
 	case !v.exists():

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 	"slices"
@@ -33,5 +34,23 @@ func TestOnlyAStandbyThatKnowsThePatternsGetsLess(t *testing.T) {
 		if _, err := os.Stat(target + "/page"); (err != nil) != knows {
 			t.Errorf("a standby that knows the patterns: %v, its file: %v", knows, err)
 		}
+	}
+}
+
+func TestACopyWithOnlyLeftOutFilesHasNotLostThem(t *testing.T) {
+	h := newHolder(t)
+	h.data.Except = exceptOf(t, "*")
+	conn, o, err := h.ask(t, "b@h", "web")
+	must(t, err)
+	wanted := choice{Dirs: []int{0}, Except: true}
+	must(t, send(conn, wanted))
+	standby, target := newHolder(t), filepath.Join(t.TempDir(), "data")
+	fetched, err := standby.keeper.Fetch(t.Context(), conn, dircopy.Request{Targets: []dircopy.Target{{Path: target}}, Except: h.data.Except})
+	must(t, err)
+	must(t, (&attempt{Copier: standby.Copier}).commit(t.Context(), fetching{Fetched: fetched, wanted: wanted, end: o}))
+	dir := Dir{Locate: func(context.Context) (string, error) { return target, nil }}.open(t.Context(), "web")
+	defer dir.close()
+	if !dir.Empty || !dir.Stamp.Bare {
+		t.Errorf("got %+v, want an empty directory with a bare stamp", dir.Found)
 	}
 }

@@ -18,10 +18,10 @@ const (
 )
 
 // meetPause runs a command during a pause on a, while the node hangs. The app must stand still, and then thaw.
-func (c *cluster) meetPause(t *testing.T, command string) {
+func (c *cluster) meetPause(t *testing.T, unit, command string) {
 	t.Helper()
-	c.a.asRoot(t, fmt.Sprintf("python3 - /sys/fs/cgroup/regent.slice/regent-*.slice /srv/web/notes/log %s \"%s\" <<'END'\n%s\nEND",
-		theNode, command, read(t, "tests/install/testdata/pause.py")))
+	c.a.asRoot(t, fmt.Sprintf("python3 /src/tests/install/testdata/pause.py /sys/fs/cgroup/regent.slice/regent-%s.slice /srv/web/notes/log %s \"%s\"",
+		unit, theNode, command))
 }
 
 // TestPausedUnit has a watchdog that is shorter than copy_pause.
@@ -50,12 +50,12 @@ systemctl daemon-reload`)
 	c.a.awaits(t, logGrows, "grows")
 	const process = "systemctl show busy -p MainPID"
 	before := c.a.asRoot(t, process)
-	c.meetPause(t, "systemctl reload busy && test -e /run/reloaded")
+	c.meetPause(t, "busy.service", "systemctl reload busy && test -e /run/reloaded")
 	c.a.awaits(t, logGrows, "grows")
 	equal(t, "the process", c.a.asRoot(t, process), before)
-	c.meetPause(t, "systemctl restart busy")
+	c.meetPause(t, "busy.service", "systemctl restart busy")
 	c.a.awaits(t, logGrows, "grows")
-	c.outlivesItsPause(t)
+	c.outlivesItsPause(t, "busy.service")
 }
 
 // TestComposePaused has a healthcheck that may never fail.
@@ -74,16 +74,16 @@ func TestComposePaused(t *testing.T) {
     healthcheck: {test: [CMD, sleep, "0"], interval: 500ms, timeout: 2s, retries: 1}`))
 	c.a.awaits(t, logGrows, "grows")
 	before := c.a.asRoot(t, pidOf("db"))
-	c.meetPause(t, "docker exec web-db-1 sleep 0")
+	c.meetPause(t, "web.compose", "docker exec web-db-1 sleep 0")
 	c.a.awaits(t, logGrows, "grows")
 	equal(t, "the process", c.a.asRoot(t, pidOf("db")), before)
 	equal(t, "failed healthchecks", c.a.asRoot(t, "docker events --since 10m --until 0s --filter 'event=health_status: unhealthy'"), "")
-	c.outlivesItsPause(t)
+	c.outlivesItsPause(t, "web.compose")
 }
 
 // outlivesItsPause kills the node with its warden in a pause. The slice must not stay frozen.
-func (c *cluster) outlivesItsPause(t *testing.T) {
+func (c *cluster) outlivesItsPause(t *testing.T, unit string) {
 	t.Helper()
-	c.meetPause(t, killRegent)
+	c.meetPause(t, unit, killRegent)
 	c.a.awaits(t, "sudo regent reset web; "+logGrows, "grows")
 }

@@ -34,7 +34,8 @@ func fullBeat() machine.Heartbeat {
 		Digest: "sha256-3b1f", Files: "sha256-77aa", Spec: 41, Version: "1.0.0", Since: 1767366245123,
 		Apps: []machine.AppHeartbeat{
 			{App: "copied", Round: appdata.Round{ID: 9, Last: true}, LosesData: true, Data: appdata.Report{State: appdata.Fit, Copy: appdata.CopyReport{
-				Every: 60e9, Made: 1767366245123, Failure: appdata.Full, Error: "no room", Database: appdata.Database{Kind: "SQLite", Path: "/srv/a/db"}, Aside: "/srv/a.set-aside",
+				Every: 60e9, Made: 1767366245123, Failure: appdata.Full, Error: "no room", Instant: true, Blur: "no pause", Pause: 80e6,
+				Database: appdata.Database{Kind: "SQLite", Path: "/srv/a/db"}, Aside: "/srv/a.set-aside",
 			}}},
 			{App: "crashed", Crashes: machine.CrashReport{Last: status.Exit{Time: 1767366245123, Status: 1, Reason: "ended"}, Down: true, Restarts: 2}},
 			{App: "data", Data: appdata.Report{State: appdata.Unfit, Problem: "/srv/a is old", IsCopy: true, Lag: 2e9, Since: 3, Start: 4, Age: 5e9, Blank: 1}},

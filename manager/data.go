@@ -3,7 +3,6 @@ package manager
 import (
 	"context"
 	"path/filepath"
-	"time"
 
 	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/manager/internal/storage"
@@ -31,7 +30,7 @@ func (n *Node) newStorage() *storage.Copies {
 	c := storage.NewCopies(storage.CopiesSettings{
 		Self: n.Name(), Dir: filepath.Join(n.dir.Path, "copies"), Stamps: stamper, Log: n.log,
 		Checked: func(app policy.App, r appdata.Report) { n.agent.Post(machine.DataChecked{App: app, Report: r}) },
-		Paused:  func(policy.App, time.Duration) {},
+		Paused:  n.metrics.CountCopyPause,
 		Stream: func() storage.StreamSettings {
 			return storage.StreamSettings{Conn: n.client.Conn, Cluster: n.client.Cluster, Self: n.Name(), Keys: n.cookies.Authority, Log: n.log}
 		},

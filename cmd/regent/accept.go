@@ -90,9 +90,9 @@ func lossText(doc *status.Document, a *status.App, on node.Name) (text string) {
 		text = oneLine(c.Sentence()) + ".\n"
 	}
 	for _, member := range doc.Apps {
-		db := member.Candidate(on).Copy.Database.Kind
+		copied := member.Candidate(on).Copy
 		inGroup := member.Name == a.Name || slices.Contains(a.Together, member.Name)
-		if inGroup && db != "" && c.Incomplete {
+		if db := copied.Database.Kind; inGroup && db != "" && !copied.Instant && c.Incomplete {
 			text += oneLine(fmt.Sprintf("%s: %s", member.Name, trouble.MayNotOpen(db))) + ".\n"
 		}
 	}

@@ -29,6 +29,7 @@ type Metrics struct {
 	dropped                                   *prometheus.CounterVec
 	fences, suspicions                        prometheus.Counter
 	renewalTime                               prometheus.Histogram
+	copyPauses                                *prometheus.HistogramVec
 
 	outages outages
 }
@@ -63,6 +64,10 @@ func NewMetrics[Reason ~string](apps []config.App, refusals []Reason) *Metrics {
 			Name: "regent_renewal_duration_seconds", Help: "How long successful renewals took.",
 			Buckets: []float64{.001, .0025, .005, .01, .025, .05, .1, .2, .4, 1, 2.5},
 		}),
+		copyPauses: promauto.With(registry).NewHistogramVec(prometheus.HistogramOpts{
+			Name: "regent_copy_pause_seconds", Help: "How long an app on this node stood still in each pause for a copy of its data.",
+			Buckets: []float64{.005, .01, .025, .05, .1, .15, .25, .5, 1, 2.5, 10},
+		}, []string{"app"}),
 	}
 	for _, by := range []string{"warden", "lease", "same_host"} {
 		m.deaths.WithLabelValues(by)
@@ -117,6 +122,11 @@ func (m *Metrics) CountWardenProof() { m.deaths.WithLabelValues("warden").Inc() 
 // CountDroppedLines counts lines of an app's output that the node could not write.
 func (m *Metrics) CountDroppedLines(app policy.App, from string, lines int) {
 	m.dropped.WithLabelValues(string(app), from).Add(float64(lines))
+}
+
+// CountCopyPause counts a pause for a copy. The app stands for its whole group.
+func (m *Metrics) CountCopyPause(app policy.App, took time.Duration) {
+	m.copyPauses.WithLabelValues(string(app)).Observe(took.Seconds())
 }
 
 // CountRefusal counts a connection, subject or command that the node has refused.

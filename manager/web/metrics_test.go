@@ -95,6 +95,7 @@ func TestEventsAndWritesIncrementCounters(t *testing.T) {
 	m.CountWrite(machine.OpRenew, policy.OutcomeOK, 3*time.Millisecond)
 	m.CountWrite(machine.OpRenew, policy.OutcomeUnknown, time.Second)
 	m.CountWrite(machine.OpClaim, policy.OutcomeOK, time.Second)
+	m.CountCopyPause("a", 80*time.Millisecond)
 	text := m.text(t, &machine.Status{})
 	for _, line := range []string{
 		`regent_double_owner_total{app="a"} 1`, `regent_claims_total{app="a",how="claim"} 1`, `regent_claims_total{app="a",how="reassert"} 1`,
@@ -102,6 +103,7 @@ func TestEventsAndWritesIncrementCounters(t *testing.T) {
 		`regent_certificates_total{by="lease"} 1`, `regent_certificates_total{by="same_host"} 1`, `regent_certificates_total{by="warden"} 1`,
 		`regent_renewals_total{outcome="ok"} 1`, `regent_renewals_total{outcome="unknown"} 1`,
 		`regent_renewal_duration_seconds_count 1`, `regent_renewal_duration_seconds_bucket{le="0.0025"} 0`, `regent_renewal_duration_seconds_bucket{le="0.005"} 1`,
+		`regent_copy_pause_seconds_bucket{app="a",le="0.05"} 0`, `regent_copy_pause_seconds_bucket{app="a",le="0.1"} 1`,
 		`regent_singleton_failed{app="worker"} 1`, `regent_singleton_running{app="worker"} 0`,
 		`regent_job_failed{app="backup",outcome="missed"} 1`, `regent_job_failed{app="backup",outcome="failed"} 0`,
 		`regent_job_overdue{app="backup"} 1`, `regent_job_next_timestamp_seconds{app="backup"} 60`,
@@ -130,6 +132,7 @@ func TestEveryDeclaredMetricIsExported(t *testing.T) {
 	}
 	m.CountWrite(machine.OpRenew, policy.OutcomeOK, time.Millisecond)
 	m.CountDroppedLines("a", "files", 1)
+	m.CountCopyPause("a", time.Millisecond)
 	text := m.text(t, threeNodes())
 	var published []string
 	for _, m := range regexp.MustCompile(`(?m)^(?:# TYPE )?regent_\w+(?:\{.*\}| [a-z]+$)`).FindAllString(text, -1) {

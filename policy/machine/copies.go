@@ -281,6 +281,19 @@ func (k keeping) isAwaitedBefore(n node.Name) bool {
 	return k.firstChoice() == k.m.cfg.Self && slices.ContainsFunc(k.head.Spec.Nodes(), yields)
 }
 
+// isBetterOn reports whether a failover should use the copies of the group on one node rather than those on another.
+// A copy on which the app would wait comes last, so that it keeps the app from no older instant.
+func (k keeping) isBetterOn(n, other node.Name) bool {
+	if waits := k.waitsOn(other); waits != k.waitsOn(n) {
+		return waits
+	}
+	return k.isNewerOn(n, other)
+}
+
+func (k keeping) waitsOn(n node.Name) bool {
+	return slices.ContainsFunc(k.m.lackedOn(k.head, n), func(h holding) bool { return k.m.dataOn(h.app, n).Copy.Waits })
+}
+
 // isNewerOn reports whether the copies of the group on one node are newer than on another.
 func (k keeping) isNewerOn(n, other node.Name) bool {
 	var theirs, others appdata.Version

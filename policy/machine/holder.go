@@ -141,12 +141,12 @@ func (m *Machine) givesUp(h holding, n node.Name) bool {
 	return ends != never && m.passed(ends) && !m.hasBetterStandby(h, n)
 }
 
-// hasBetterStandby reports whether a third node can start the app without a loss, or on a newer copy that regent has made. It goes first, whatever its priority.
+// hasBetterStandby reports whether a third node can start the app without a loss, or on a better copy that regent has made. It goes first, whatever its priority.
 func (m *Machine) hasBetterStandby(h holding, n node.Name) bool {
 	head := m.placer(h.app)
 	return m.liveOwner(head) != n && len(m.lackedOn(head, n)) > 0 && slices.ContainsFunc(head.Spec.Nodes(), func(other node.Name) bool {
 		hasCopy := other != h.holder && m.dataOn(h.app, other).Holder == h.holder
-		isBetter := hasCopy && (len(m.lackedOn(head, other)) == 0 || m.keepingOf(head).isNewerOn(other, n))
+		isBetter := hasCopy && (len(m.lackedOn(head, other)) == 0 || m.keepingOf(head).isBetterOn(other, n))
 		if !isBetter || m.isDrained(other) || m.failedOn(head, other) {
 			return false
 		}

@@ -301,6 +301,15 @@ func (m *Machine) showAwaitedHolder(a *app, s *status.App) {
 	}
 	if ends := m.waitEnds(h, m.bestIncomplete(a)); ends != never {
 		s.FailoverAt = m.wallAt(ends)
+		return
+	}
+	for _, n := range a.Spec.Nodes() { // a worse standby may have an instant of the database
+		if why, _ := m.whyUnable(a, n); why != status.StandingIncomplete || m.failedOn(m.head(a), n) || m.keepingOf(m.placer(a)).waitsOn(n) {
+			continue
+		}
+		if ends := m.waitEnds(h, n); ends != never && m.dataOn(h.app, n).Copy.Instant {
+			s.FailoverAt = m.wallAt(ends)
+		}
 	}
 }
 

@@ -95,7 +95,21 @@ func (a *App) copyLines() (lines []string) {
 	if len(ages) > 0 {
 		lines = append(lines, Join(ages, ", "))
 	}
+	if pause := a.lastCopyPause(); pause > 0 && !a.copiesAreComplete() {
+		lines = append(lines, fmt.Sprintf("its last pause for a copy took %v", max(pause.Round(time.Millisecond), time.Millisecond)))
+	}
 	return lines
+}
+
+// lastCopyPause asks the standby with the newest copy.
+func (a *App) lastCopyPause() time.Duration {
+	var newest appdata.CopyReport
+	for _, c := range a.Candidates {
+		if c.Copy.Pause > 0 && c.Copy.Made >= newest.Made {
+			newest = c.Copy
+		}
+	}
+	return time.Duration(newest.Pause)
 }
 
 // awaitsFirstCopy reports whether a standby has no usable data, but is about to get it.
@@ -126,6 +140,16 @@ func (d *Document) heldDatabase(a *App, n node.Name) string {
 	return ""
 }
 
+// whyDatabaseWaits is for a group with a heldDatabase on node n.
+func (d *Document) whyDatabaseWaits(a *App, n node.Name) string {
+	for _, member := range d.copiedWith(a) {
+		if r := member.Candidate(n).Copy; r.Database.Kind != "" && !r.Instant {
+			return trouble.MayNotOpen(r.Database.Kind)
+		}
+	}
+	return "it has a database, and the key database_copies: wait"
+}
+
 // copyAgeMS returns the age of the oldest copy of a group on node n.
 func (d *Document) copyAgeMS(a *App, n node.Name) (age int64) {
 	for _, member := range d.copiedWith(a) {
@@ -138,15 +162,19 @@ func (d *Document) copyAgeMS(a *App, n node.Name) (age int64) {
 func (d *Document) copyToOffer(a *App) node.Name {
 	best := a.bestIncomplete()
 	for _, c := range a.Candidates {
-		age := d.copyAgeMS(a, c.Node)
-		if c.Standing == StandingIncomplete && age > 0 && age < d.copyAgeMS(a, best) {
+		age, held := d.copyAgeMS(a, c.Node), d.heldDatabase(a, c.Node) != ""
+		isBetter := age > 0 && age < d.copyAgeMS(a, best)
+		if held != (d.heldDatabase(a, best) != "") {
+			isBetter = !held
+		}
+		if c.Standing == StandingIncomplete && isBetter {
 			best = c.Node
 		}
 	}
 	return best
 }
 
-// withOlderCopies returns the standbys that would leave a failover to one with a newer copy.
+// withOlderCopies returns the standbys that would leave a failover to one with a newer copy. A copy on which the app would wait comes last.
 func (d *Document) withOlderCopies(a *App, without []node.Name) []node.Name {
 	if a.copiesAreComplete() {
 		return nil
@@ -154,7 +182,11 @@ func (d *Document) withOlderCopies(a *App, without []node.Name) []node.Name {
 	made := map[node.Name]policy.Time{} // the nodes also compare sums
 	var newest policy.Time
 	ready := except(a.nodesWhere(Candidate.isReady), without)
-	for _, n := range ready {
+	free := slices.DeleteFunc(slices.Clone(ready), func(n node.Name) bool { return d.heldDatabase(a, n) != "" })
+	if len(free) == 0 {
+		free = ready
+	}
+	for _, n := range free {
 		for _, member := range d.copiedWith(a) {
 			made[n] += member.Candidate(n).Copy.Made
 		}

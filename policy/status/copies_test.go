@@ -43,6 +43,7 @@ func TestWhatTheStatusSaysAboutCopies(t *testing.T) {
 		{"a late copy", func(_ *App, b *Candidate) { *b.LagMS = 180e3 }, "", "40s old"},
 		{"an overdue copy", func(_ *App, b *Candidate) { *b.LagMS = 181e3 }, trouble.CopyOverdue, "3m1s behind"},
 		{"a slow move", func(web *App, b *Candidate) { web.CopyRound.ID, *b.LagMS = 1, 600e3 }, "", "a move waits for a copy"},
+		{"a pause", func(web *App, b *Candidate) { b.Copy.Pause, web.Candidates[2].Copy.Pause = 20e6, 85_400e3 }, "", "its last pause for a copy took 85ms"},
 		{"a new standby", func(_ *App, b *Candidate) { b.Standing, b.Copy.Made = StandingNoData, 0 }, trouble.FirstCopy, "next whole copy"},
 		{"a full new standby", func(_ *App, b *Candidate) { b.Standing, b.Copy.Failure = StandingNoData, appdata.Full }, trouble.StandbyFull, "Free some space"},
 		{"a newer node's failure", func(_ *App, b *Candidate) { b.Copy.Failure = "other" }, trouble.CopyFails, "the copies to b@h fail"},
@@ -118,8 +119,65 @@ func TestAWaitingDatabaseIsOfferedTheNewestCopy(t *testing.T) {
 	d, web, b := copiedCluster()
 	web.State, web.Cause, web.Node = AppWaiting, CauseAwaitsData, ""
 	web.Candidates[0].Standing, b.Standing, web.Candidates[2].Standing = StandingAbsent, StandingIncomplete, StandingIncomplete
-	b.Copy.Waits, b.Copy.Database.Kind = true, "SQLite"
-	if rule := d.Explain(web).Rule; !strings.HasSuffix(rule, "may not open. To accept the loss, run: regent accept web --on c@h") {
-		t.Error(rule)
+	for isInstant, want := range map[bool]string{false: "may not open", true: "database_copies: wait"} {
+		for _, c := range []*Candidate{b, &web.Candidates[2]} {
+			c.Copy.Waits, c.Copy.Database.Kind, c.Copy.Instant = true, "SQLite", isInstant
+		}
+		if rule := d.Explain(web).Rule; !strings.HasSuffix(rule, want+". To accept the loss, run: regent accept web --on c@h") {
+			t.Error(rule)
+		}
+	}
+}
+
+func TestAFailoverGoesToAnInstantBesideANewerBlurredCopy(t *testing.T) {
+	d, web, b := copiedCluster()
+	newer := &web.Candidates[2].Copy
+	b.Copy.Instant, newer.Waits, newer.Database.Kind = true, true, "SQLite"
+	if f := d.Forecast("a@h")[0]; f.Then != "b@h" {
+		t.Errorf("got %+v", f)
+	}
+}
+
+func TestWhatTheCheckSaysAboutInstants(t *testing.T) {
+	const blur = "/srv/a. b keeps changing. Raise copy_pause"
+	other := appdata.Caution{Searched: true}
+	db := appdata.Caution{Searched: true, Database: appdata.Database{Kind: "SQLite", Path: "/srv/db"}}
+	waits, uses := db, db
+	waits.Waits, uses.Uses = true, true
+	for _, test := range []struct {
+		name    string
+		caution appdata.Caution
+		instant bool
+		blur    string
+		kind    trouble.Kind
+		text    string
+	}{
+		{"an instant of a database", db, true, "", "", ""},
+		{"a blurred database", db, false, blur, trouble.DatabaseCopies, "(/srv/db) is no instant: /srv/a. b keeps changing|Raise copy_pause"},
+		{"an old instant", db, true, blur, trouble.DatabaseCopies, "gets no new one: /srv/a. b keeps changing|Raise copy_pause"},
+		{"an old instant with wait", waits, true, blur, trouble.DatabaseCopies, "keeps an old instant"},
+		{"between two tries of a first copy", db, false, "", trouble.FirstCopy, "until it has an instant"},
+		{"a database without pauses", db, false, appdata.NoInstants, trouble.DatabaseCopies, "|Remove copy_pause: 0s"},
+		{"the same with wait", waits, false, appdata.NoInstants, "", ""},
+		{"the same with use", uses, false, appdata.NoInstants, "", ""},
+		{"a blurred database with use", uses, false, blur, trouble.CopyBlurred, "keeps changing"},
+		{"other blurred data", other, false, blur, trouble.CopyBlurred, "different moments: /srv/a. b keeps changing|Raise copy_pause"},
+		{"other data without pauses", other, false, appdata.NoInstants, "", ""},
+		{"other data between two tries", other, false, "", "", ""},
+	} {
+		d, _, b := copiedCluster()
+		own := appdata.Report{Copy: appdata.CopyReport{Made: b.Copy.Made, Instant: test.instant}}
+		b.Copy = appdata.WithCopy(own, appdata.CopyReport{Every: b.Copy.Every, Blur: test.blur}, test.caution).Copy
+		var kinds []trouble.Kind
+		var text string
+		for _, found := range d.Troubles() {
+			kinds, text = append(kinds, found.Kind), found.Text+"|"+found.Advice
+			if isNotice := found.Level == trouble.Notice; isNotice != (found.Kind == trouble.CopyBlurred) {
+				t.Errorf("%s: the level is %s", test.name, found.Level)
+			}
+		}
+		if Join(kinds, " ") != string(test.kind) || !strings.Contains(text, test.text) {
+			t.Errorf("%s: got %v: %s", test.name, kinds, text)
+		}
 	}
 }

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -23,7 +24,7 @@ func (f *finder) copies(a *App) {
 		}
 		f.setAside(a, c)
 	}
-	f.undecidedDatabase(a)
+	f.blurredCopies(a)
 }
 
 // copyTrouble returns why a node has no recent copy, or can't give one. The Kind is empty if nothing is wrong.
@@ -53,6 +54,10 @@ func (d *Document) copyTrouble(a *App, c Candidate) (t trouble.Trouble) {
 			t.Text += ": " + progressWords(r)
 		}
 		t.Advice = "regent makes that copy by itself. " + toWatch
+	case r.Untried && a.Node != "":
+		t.Kind, t.Text = trouble.FirstCopy, fmt.Sprintf("%s can't take over until it has an instant of the database", c.Node)
+		t.Advice = "regent makes that copy by itself. " + toWatch
+	case r.KeepsOldInstant(): // blurredCopies names the cause
 	case c.hasCopyKey() && a.State == AppRunning && a.CopyRound.ID == 0 && c.Lag() > 2*d.longestInterval(a)+overdueSlack:
 		t.Kind, t.Text = trouble.CopyOverdue, fmt.Sprintf("the copy on %s is %s, but copy_every is %v", c.Node, trouble.Behind(c.Lag()), every)
 		t.Advice = "Check the disks and the network, or raise copy_bandwidth or copy_every"
@@ -98,16 +103,39 @@ func (f *finder) setAside(a *App, c Candidate) {
 	})
 }
 
-// undecidedDatabase names no node, because only the standbys report the database, and they change with each move.
-func (f *finder) undecidedDatabase(a *App) {
-	i := slices.IndexFunc(a.Candidates, func(c Candidate) bool { return c.Copy.Undecided && c.Copy.Failure != appdata.Shared })
-	if i < 0 {
-		return
+// blurredCopies adds at most one trouble. It names no node, because the cause is on the owner, and the standbys change with each move.
+func (f *finder) blurredCopies(a *App) {
+	standbyWith := func(is func(appdata.CopyReport) bool) (Candidate, bool) {
+		for _, c := range a.Candidates {
+			if is(c.Copy) && c.Copy.Failure != appdata.Shared {
+				return c, true
+			}
+		}
+		return Candidate{}, false
 	}
-	db := a.Candidates[i].Copy.Database
-	f.add(trouble.Trouble{
-		Kind: trouble.DatabaseCopies, App: a.Name,
-		Text:   fmt.Sprintf("%s: %s", a.Name, trouble.HasDatabase(db.Kind, db.Path)),
-		Advice: trouble.ToChooseDatabaseCopies,
-	})
+	add := func(kind trouble.Kind, text, blur string) {
+		cause, wayOut := splitBlur(blur)
+		f.add(trouble.Trouble{Kind: kind, App: a.Name, Text: fmt.Sprintf("%s: %s: %s", a.Name, text, cause), Advice: wayOut})
+	}
+	if c, ok := standbyWith(func(r appdata.CopyReport) bool { return r.Undecided && !r.Untried }); ok {
+		const oldStandby = "that node has version 0.5.0. Upgrade it"
+		db := c.Copy.Database
+		text := fmt.Sprintf("it can't fail over to %s, whose copy of the %s database (%s) is no instant", c.Node, db.Kind, db.Path)
+		add(trouble.DatabaseCopies, text, cmp.Or(c.Copy.Blur, oldStandby))
+	} else if c, ok := standbyWith(appdata.CopyReport.KeepsOldInstant); ok {
+		db := c.Copy.Database
+		text := fmt.Sprintf("%s keeps an old instant of the %s database (%s), and gets no new one", c.Node, db.Kind, db.Path)
+		add(trouble.DatabaseCopies, text, c.Copy.Blur)
+	} else if c, ok := standbyWith(func(r appdata.CopyReport) bool { return r.Blur != "" }); ok {
+		add(trouble.CopyBlurred, fmt.Sprintf("the files of the copy on %s are from different moments", c.Node), c.Copy.Blur)
+	}
+}
+
+// splitBlur cuts at the last sentence, because the name of a file may look like the end of one.
+func splitBlur(blur string) (cause, wayOut string) {
+	i := strings.LastIndex(blur, ". ")
+	if i < 0 {
+		return blur, "The node tries again by itself"
+	}
+	return blur[:i], blur[i+len(". "):]
 }

@@ -374,8 +374,8 @@ func (a *App) rule(d *Document) string {
 		return OneLine(fmt.Sprintf("these apps run on one node, and start in this order: %s. The node is chosen for %s. See: regent why %[2]s", Join(a.Together, ", "), a.Together[0]))
 	case a.Cause == CauseStaysWithData:
 		words += ". " + trouble.ToMoveData(d.Copier(a), a.Name, a.bestIncomplete())
-	case a.Cause == CauseAwaitsData && d.heldDatabase(a, a.bestIncomplete()) != "":
-		words += ": " + trouble.MayNotOpen(d.heldDatabase(a, a.bestIncomplete()))
+	case a.Cause == CauseAwaitsData && d.heldDatabase(a, d.copyToOffer(a)) != "":
+		words += ": " + d.whyDatabaseWaits(a, d.copyToOffer(a))
 	case a.Cause == CauseAwaitsData && a.FailoverAt != 0:
 		words += ". If {holder} is not back at " + d.TimeText(a.FailoverAt) + ", the app starts on that copy"
 	case a.Cause == CauseTimeout && a.FailoverAt != 0:

@@ -79,6 +79,8 @@ var messages = map[string]string{
 	"copy of an app, request":       "manager/internal/storage request",
 	"copy of an app, offer":         "manager/internal/storage offer",
 	"copy of an app, choice":        "manager/internal/storage choice",
+	"copy of an app, wish":          "manager/internal/storage/internal/dircopy Wish",
+	"copy of an app, verdict":       "manager/internal/storage/internal/dircopy Verdict",
 	"copy of a directory, question": "manager/internal/storage/internal/dircopy question",
 	"copy of a directory, summary":  "manager/internal/storage/internal/dircopy summary",
 	"copy of a directory, journal":  "manager/internal/storage/internal/dircopy journal",

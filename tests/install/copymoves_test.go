@@ -28,7 +28,7 @@ const (
 
 	rowsApp = `
   db: {command: [/usr/bin/python3, /usr/local/bin/rows.py], user: www-data, with: [web], nats: false,
-    data: /srv/db, copy_every: 1m, database_copies: wait}`
+    data: /srv/db, copy_every: 1m}`
 )
 
 // path returns a name under which the test reaches a file of the machine.

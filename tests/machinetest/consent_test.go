@@ -80,7 +80,7 @@ func TestAResumeThatLosesNothingDoesNotAsk(t *testing.T) {
 		k.want("", 0, 0)
 	})
 	t.Run("the app waits for its holder without a limit", func(t *testing.T) {
-		k := lostInAPause(t, "", func(k *keptCluster) { k.database = true })
+		k := lostInAPause(t, "", withWaitingDatabase)
 		k.order("n2", resumeOf(""), "ok")
 		k.run(10 * time.Minute)
 		k.want("", 0, 0)

@@ -14,11 +14,11 @@ import (
 // keptCluster gives myapp the key "copy_every". It stamps and copies with the real rules.
 type keptCluster struct {
 	*cluster
-	record   appdata.Record
-	copiers  map[node.Name]*copier
-	database bool
-	starts   int
-	losses   int // starts on an incomplete copy
+	record  appdata.Record
+	copiers map[node.Name]*copier
+	caution appdata.Caution
+	starts  int
+	losses  int // starts on an incomplete copy
 }
 
 // copier has the directory of one node.
@@ -28,6 +28,7 @@ type copier struct {
 	stamp    appdata.Stamp
 	schedule appdata.Schedule
 	told     appdata.Report
+	blur     string
 
 	early, last transfer
 	attempt     *attempt // nil: none is under way
@@ -37,6 +38,7 @@ type copier struct {
 type transfer struct {
 	takes time.Duration
 	fails bool
+	blurs bool // the holder gets no instant
 	hangs bool // no byte moves
 }
 
@@ -53,6 +55,7 @@ const lookEvery = 200 * time.Millisecond
 // keptOnN1 runs myapp on the first of three voters. The others have their first copies.
 func keptOnN1(t *testing.T, changes ...func(*keptCluster)) *keptCluster {
 	k := &keptCluster{cluster: clusterWith(t, startedAtBoot(distributedApp(myappSpec))), copiers: map[node.Name]*copier{}}
+	k.caution.Searched = true
 	k.voters, k.apps[0].HasData, k.see = 3, true, k.stampAt
 	for _, n := range k.nodes {
 		k.copiers[n.name] = &copier{testNode: n, kept: k}
@@ -67,6 +70,13 @@ func keptOnN1(t *testing.T, changes ...func(*keptCluster)) *keptCluster {
 	k.wantOn("n1")
 	k.starts = 0
 	return k
+}
+
+func withDatabase(k *keptCluster) { k.caution.Database.Kind = "SQLite" }
+
+func withWaitingDatabase(k *keptCluster) {
+	withDatabase(k)
+	k.caution.Waits = true
 }
 
 func (k *keptCluster) on(name string) *copier { return k.copiers[k.node(name).name] }
@@ -130,12 +140,12 @@ func (c *copier) look() {
 		failure := c.commit(a)
 		c.end(c.standby().Outcome(a.source, failure))
 	}
-	copied := c.schedule.Fill(now, appdata.CopyReport{Every: policy.Duration(source.Every)})
+	copied := c.schedule.Fill(now, appdata.CopyReport{Every: policy.Duration(source.Every), Blur: c.blur})
 	if a := c.attempt; a != nil && !a.hangs {
 		copied.Bytes = int64(k.now.Sub(a.began) / (2 * time.Second))
 		copied.Running = copied.Bytes > 0
 	}
-	r := appdata.WithCopy(c.standby().Own, copied, appdata.Caution{Searched: !k.database, Waits: k.database})
+	r := appdata.WithCopy(c.standby().Own, copied, k.caution)
 	c.after(lookEvery, c.look)
 	if r != c.told {
 		c.told = r
@@ -187,10 +197,17 @@ func (c *copier) commit(a *attempt) error {
 		return err
 	}
 	confirmed, err := appdata.Confirm(a.offered, end)
-	if err == nil {
-		c.stamp = confirmed[0].Stamp
+	if err != nil {
+		return err
 	}
-	return err
+	c.blur = ""
+	if a.blurs && !appdata.AreFinal(confirmed) {
+		c.blur = "the files keep changing"
+	}
+	if c.blur == "" || !c.kept.caution.KeepsInstant(c.standby().Own.Copy, a.source.Round) {
+		c.stamp = appdata.Dated(confirmed[0].Stamp, a.offered[0].Time, c.blur == "")
+	}
+	return nil
 }
 
 func (c *copier) end(err error) {

@@ -265,8 +265,8 @@ func TestAHolderWaitsForNoStartCommandThatTheBestNodeHas(t *testing.T) {
 	}
 }
 
-func TestADatabaseMovesButDoesNotFailOver(t *testing.T) {
-	k := keptOnN1(t, func(k *keptCluster) { k.database = true })
+func TestAWaitingDatabaseMovesButDoesNotFailOver(t *testing.T) {
+	k := keptOnN1(t, withWaitingDatabase)
 	k.order("n2", takeMyapp, "ok")
 	k.run(time.Second)
 	k.node("n2").kill()

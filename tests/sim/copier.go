@@ -7,6 +7,7 @@ import (
 
 	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/config"
 )
 
 // With Knobs.Kept, most apps have the key "copy_every". This file does the work of manager/internal/storage, with the real rules.
@@ -22,6 +23,7 @@ type copier struct {
 	schedule appdata.Schedule
 	transfer *transfer // nil: none is under way
 	wakeAt   Time
+	blur     string
 }
 
 // transfer is one attempt.
@@ -32,6 +34,14 @@ type transfer struct {
 	offered []appdata.Entry
 	content content // at the begin
 	torn    bool
+	instant instant // the zero value: the holder has got none
+}
+
+// instant is what the data has been at one moment. The standbys share it.
+type instant struct {
+	at      policy.Time
+	content content
+	writer  *run
 }
 
 // copyFault says which copies of a node fail.
@@ -41,6 +51,7 @@ const (
 	noCopyFails copyFault = iota
 	allCopiesFail
 	lastCopiesFail
+	instantsFail
 )
 
 var errBroken = errors.New("the stream has broken")
@@ -57,7 +68,7 @@ func (w *World) isInUse(a *simNode, d *dataset) bool {
 func (w *World) withCopier(a *simNode, d *dataset, r appdata.Report) appdata.Report {
 	var copied appdata.CopyReport
 	if d.isKept() {
-		copied = appdata.CopyReport{Every: policy.Duration(d.every)}
+		copied = appdata.CopyReport{Every: policy.Duration(d.every), Blur: a.stampers[d.app].blur}
 		copied = a.stampers[d.app].schedule.Fill(w.clockOf(a), copied)
 	}
 	return appdata.WithCopy(r, copied, d.caution())
@@ -127,7 +138,7 @@ func (w *World) beginCopy(a *simNode, d *dataset, source appdata.Source) {
 		w.endCopy(a, d, w.standbyNow(a, d).Outcome(source, err))
 		return
 	}
-	st.transfer = t
+	t.instant, st.transfer = w.instantFor(a, d, t), t
 	takes := w.copyTime()
 	if w.round.faults {
 		w.copiesEnd = max(w.copiesEnd, w.now+takes)
@@ -138,6 +149,19 @@ func (w *World) beginCopy(a *simNode, d *dataset, source appdata.Source) {
 			w.endCopy(a, d, w.standbyNow(a, d).Outcome(source, failure))
 		}
 	})
+}
+
+// instantFor returns a new instant, or the last one if the standby lacks it.
+func (w *World) instantFor(a *simNode, d *dataset, t *transfer) instant {
+	if d.noInstants || a.copyFault == instantsFail {
+		return instant{}
+	}
+	last := d.instant
+	isRecent := last.writer == d.writer && w.date().Sub(last.at) < d.every/2
+	if !isRecent || last.at <= d.dirs[a.index].stamp.Time || !d.isWritten() {
+		d.instant = instant{w.date(), t.content, d.writer}
+	}
+	return d.instant
 }
 
 func (d *dataset) isWritten() bool { return d.writer != nil && d.writer.up && !d.writer.gone }
@@ -180,9 +204,27 @@ func (w *World) commitCopy(a *simNode, d *dataset, t *transfer) error {
 	if err != nil || replaced[0].Needless {
 		return err
 	}
-	theirs := d.dirs[t.from.index]
-	fetched := directory{content: pick(w.data, t.content, theirs.content), stamp: confirmed[0].Stamp, owners: theirs.owners}
-	fetched.torn = t.torn || theirs.content != t.content
+	st, theirs := a.stampers[d.app], d.dirs[t.from.index]
+	fetched := directory{content: t.instant.content, owners: theirs.owners}
+	switch {
+	case d.noInstants:
+		st.blur = appdata.NoInstants
+	case appdata.AreFinal(confirmed):
+		st.blur, fetched.content = "", t.content
+	case t.instant.at != 0:
+		st.blur = ""
+	default:
+		st.blur = "the files keep changing"
+		if d.caution().KeepsInstant(w.standbyNow(a, d).Own.Copy, t.source.Round) {
+			w.Stats.KeptInstants++
+			return nil
+		}
+		w.checkBlur(a, d, t.source.Round)
+	}
+	if fetched.blurred = st.blur != ""; fetched.blurred {
+		fetched.content, fetched.torn = pick(w.data, t.content, theirs.content), t.torn || theirs.content != t.content
+	}
+	fetched.stamp = appdata.Dated(confirmed[0].Stamp, t.instant.at, !fetched.blurred)
 	w.replace(a, d, fetched, replaced[0].Unique)
 	return nil
 }
@@ -202,15 +244,22 @@ func (w *World) beginCopyFaults() {
 	c := w.data
 	w.duringStorm(c.scale(20*time.Second, 10*time.Minute), func() {
 		a := pick(c, w.nodes...)
-		a.copyFault = pick(c, allCopiesFail, lastCopiesFail)
+		a.copyFault = pick(c, allCopiesFail, lastCopiesFail, instantsFail)
 		w.after(c.scale(time.Second, time.Minute), func() { a.copyFault = noCopyFails })
 	})
 }
 
 func (d *dataset) caution() appdata.Caution {
-	c := appdata.Caution{Searched: true, Waits: d.database}
+	c := appdata.Caution{Searched: true, Waits: d.key == config.DatabaseCopiesWait, Uses: d.key == config.DatabaseCopiesUse}
 	if d.database {
 		c.Database.Kind = "SQLite"
 	}
 	return c
 }
+
+// waitsOn is the table about databases in docs/data.md.
+func (d *dataset) waitsOn(a *simNode) bool {
+	return d.needsInstant() && (d.key == config.DatabaseCopiesWait || d.dirs[a.index].blurred)
+}
+
+func (d *dataset) needsInstant() bool { return d.database && d.key != config.DatabaseCopiesUse }

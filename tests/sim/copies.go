@@ -7,6 +7,7 @@ import (
 
 	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/machine"
 )
 
@@ -38,8 +39,9 @@ type directory struct {
 	stamp appdata.Stamp
 	wiped bool
 
-	torn   bool // it was fetched while the app wrote
-	owners int  // see dataset
+	torn    bool // it was fetched while the app wrote
+	blurred bool // it was not fetched as an instant, so it may be torn
+	owners  int  // see dataset
 }
 
 // dataset is the data of one app on all nodes.
@@ -53,11 +55,14 @@ type dataset struct {
 	starts int
 
 	// Only if regent keeps the copies.
-	every     time.Duration
-	database  bool
-	aside     []*directory
-	owners    int // counts the moves
-	unplanned int // the last one without a complete copy
+	every      time.Duration
+	database   bool
+	key        config.DatabaseCopies
+	noInstants bool    // "copy_pause: 0s"
+	instant    instant // the last one
+	aside      []*directory
+	owners     int // counts the moves
+	unplanned  int // the last one without a complete copy
 }
 
 // truth says where the app has last started, and what it has written.
@@ -101,7 +106,8 @@ func (w *World) makeDatasets() {
 	for _, s := range w.Knobs.Specs {
 		d := &dataset{app: s.App, shared: w.data.happens(0.15)}
 		if w.Knobs.Kept && w.data.happens(0.9) {
-			d.every, d.database = w.data.between(5*time.Second, copyEveryMax), w.data.happens(0.25)
+			d.every, d.database = w.data.between(5*time.Second, copyEveryMax), w.data.happens(0.35)
+			d.key, d.noInstants = pick(w.data, "", "", "", config.DatabaseCopiesWait, config.DatabaseCopiesUse), w.data.happens(0.2)
 		}
 		dir := &directory{}
 		for range w.nodes {

@@ -136,7 +136,7 @@ func (w *World) whyGiveUp(a *simNode, d *dataset) lossReason {
 
 // whyAbsent is the table in docs/data.md.
 func (w *World) whyAbsent(a *simNode, d *dataset, session *policy.SessionRecord) lossReason {
-	if session == nil || !session.State.Over() || w.waitsForEver(d) {
+	if session == nil || !session.State.Over() || w.waitsForEver(a, d) {
 		return noReason
 	}
 	n := a.news[d.holder.index]
@@ -163,10 +163,10 @@ func (w *World) timeoutOf(d *dataset) policy.Timeout {
 	return w.Knobs.Specs[slices.IndexFunc(w.Knobs.Specs, func(s *policy.Spec) bool { return s.App == d.app })].Timeout
 }
 
-// waitsForEver reports whether the app has no failover or a database, or its next start is a command.
-func (w *World) waitsForEver(d *dataset) bool {
+// waitsForEver reports whether the app has no failover, or none to this copy of a database, or its next start is a command.
+func (w *World) waitsForEver(a *simNode, d *dataset) bool {
 	rec := w.appRecord(w.groupOf(d.app)[0].app)
-	return d.database || w.timeoutOf(d) == policy.Infinite || rec.First != policy.FirstNone || rec.Want == policy.WantStopped
+	return d.waitsOn(a) || w.timeoutOf(d) == policy.Infinite || rec.First != policy.FirstNone || rec.Want == policy.WantStopped
 }
 
 // losesData adds --lose-data to some commands.
@@ -220,11 +220,11 @@ func (w *World) awaitsHolder(a *simNode, d *dataset) bool {
 	case !appdata.Lacks(d.judge(a), said), w.catchesUp(d):
 		return false
 	case d.holder.pid == 0:
-		return w.waitsForEver(d)
+		return w.waitsForEver(a, d)
 	case w.instanceOn(d.holder, w.groupOf(d.app)[0].app) != nil: // an owner is never given up, even if its job has no data
 		return true
 	}
-	return said.State != appdata.Unfit || said.Holder != d.holder.name || w.waitsForEver(d)
+	return said.State != appdata.Unfit || said.Holder != d.holder.name || w.waitsForEver(a, d)
 }
 
 func (w *World) hasHolderLostData(s *policy.Spec) bool {

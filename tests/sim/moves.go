@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
@@ -13,11 +14,12 @@ import (
 //
 //	C1  a copy replaces no write that exists nowhere else
 //	C2  nothing is set aside after planned moves alone
-//	C3  only an operator starts an app on the copy of a running database
+//	C3  only an operator starts an app on a blurred copy of a running database, unless it has "database_copies: use"
 //	C4  at rest, a drain, a takeover and a shutdown move the app with one start
 //	C5  at rest, a failed copy leaves the app where it is: without a restart, or with few if only the last copy fails
-//	C6  at rest, the newest copy replaces a lost holder
+//	C6  at rest, the newest copy replaces a lost holder. For a database that is the newest instant, even beside a newer blurred copy
 //	C7  at rest, the best standby soon has a copy that is as new as any other, so no failback follows a loss
+//	C8  only a move replaces the instant of a database by a blurred copy
 
 // ownersKnown is how many moves a copy may miss before it counts as unique.
 const ownersKnown = 7
@@ -54,7 +56,7 @@ func (w *World) replace(a *simNode, d *dataset, fetched directory, unique bool) 
 // noteOwner is called before the app starts on a node's directory.
 func (w *World) noteOwner(a *simNode, d *dataset) {
 	dir := d.dirs[a.index]
-	if dir.torn && d.database && !w.isLossAccepted(a, d) && !a.stampers[d.app].accepted {
+	if dir.torn && d.needsInstant() && !w.isLossAccepted(a, d) && !a.stampers[d.app].accepted {
 		w.check.Fail("C3", "%s starts %s on the copy of a running database", a.name, d.app)
 	}
 	last := d.record.Dirs[dirName]
@@ -66,7 +68,14 @@ func (w *World) noteOwner(a *simNode, d *dataset) {
 	} else if !isOwn {
 		d.owners++
 	}
-	dir.owners, dir.torn = d.owners, false
+	dir.owners, dir.torn, dir.blurred = d.owners, false, false
+}
+
+// checkBlur is called before a node commits a blurred copy from a holder that takes instants.
+func (w *World) checkBlur(a *simNode, d *dataset, round appdata.Round) {
+	if d.needsInstant() && !d.dirs[a.index].blurred && w.standbyNow(a, d).Own.Copy.Made != 0 && round.ID == 0 {
+		w.check.Fail("C8", "%s replaces its instant of %s by a blurred copy", a.name, d.app)
+	}
 }
 
 // catchesUp reports whether a planned move in a calm would complete a node's copy.
@@ -201,7 +210,7 @@ func (w *World) moveByShutdown(m move) {
 // loseHolder first lets one standby get ahead of the others.
 func (w *World) loseHolder(m move) {
 	d, newest := m.data, pick(w.data, m.standbys...)
-	if slices.ContainsFunc(w.groupOf(d.app), func(d *dataset) bool { return d.database }) {
+	if slices.ContainsFunc(w.groupOf(d.app), func(d *dataset) bool { return d.waitsOn(newest) }) {
 		return
 	}
 	for _, a := range w.nodes {
@@ -211,6 +220,9 @@ func (w *World) loseHolder(m move) {
 		}
 	}
 	w.runUntil(w.now + copyEveryMax + 2*lookMax)
+	if i := slices.IndexFunc(m.standbys, func(a *simNode) bool { return a != newest }); i >= 0 && d.needsInstant() {
+		w.getAheadBlurred(m.standbys[i], newest, d)
+	}
 	w.fall(m.from)
 	for end := w.now + w.boundOfAll(); d.holder == m.from && w.now < end; {
 		w.runUntil(w.now + 100*time.Millisecond)
@@ -218,4 +230,14 @@ func (w *World) loseHolder(m move) {
 	if d.holder != newest {
 		w.check.Fail("C6", "%s is on %s, but %s had the newest copy", d.app, d.holder.name, newest.name)
 	}
+}
+
+// getAheadBlurred gives one standby a blurred copy that is newer than the instant of another.
+func (w *World) getAheadBlurred(a, withInstant *simNode, d *dataset) {
+	dir := d.dirs[a.index]
+	dir.blurred, dir.stamp.Instant = true, false // as after a move that has failed
+	a.copyFault, withInstant.copyFault = instantsFail, allCopiesFail
+	w.runUntil(w.now + copyEveryMax + 2*lookMax)
+	withInstant.copyFault = noCopyFails
+	w.Stats.BlurredAhead++
 }

@@ -2,6 +2,7 @@ package sim
 
 const (
 	fileCopies  = inMachine + "copies.go"
+	fileInstant = "internal/policy/appdata/instant.go"
 	fileDescent = "internal/policy/appdata/descent.go"
 )
 
@@ -19,6 +20,10 @@ var keptTeeth = []tooth{
 	keptTooth("a former owner sets nothing aside", "C1", edit{fileDescent, "case s.Node == self:", "case false:"}),
 	keptTooth("a planned move sets files aside", "C2", edit{fileDescent, "case s.Final != 0 && base.Final >= s.Final:", "case false:"}),
 	keptTooth("a database fails over", "C3|loss", edit{inMachine + "holder.go", "p.Database = m.dataOn(h.app, n).Copy.Waits", ""}),
+	keptTooth("a blurred copy counts as an instant", "C3|loss", edit{fileInstant, "(c.Waits || !r.Instant)", "c.Waits"}),
+	keptTooth("a database waits on an instant", "C6|I5|I6", edit{fileInstant, "(c.Waits || !r.Instant)", "true"}),
+	keptTooth("a blurred copy keeps a database from an instant", "C6|I5|I6", edit{fileCopies, "waits != k.waitsOn(n) {", "false {"}),
+	keptTooth("a database gives its instant up", "C8", edit{fileInstant, "return own.Instant &&", "return false &&"}),
 	keptTooth("a copy gets the stamp of its end", "loss|C3", edit{"internal/policy/appdata/offer.go", "\t\t\te.Final = 0", "\t\t\te = end[i]"}),
 	keptTooth("the release waits for no copy", "C4|I5|I6", edit{inMachine + "owner.go", " || a.awaitsLastCopy()", ""}),
 	keptTooth("the stop waits for no copy", "C5", edit{fileCopies, "return k.head.move.HoldsStop() &&", "return false &&"}),
@@ -29,7 +34,7 @@ var keptTeeth = []tooth{
 	moveTooth("consent: only without a wait", "TestConsentDoesNotDependOnTheWait", edit{inMachine + "consent.go", "== appdata.Forever", "> 0"}),
 	moveTooth("consent: unchecked data counts as complete", "TestANodeThatHasNotLookedMayLackData", edit{inMachine + "consent.go", "state != appdata.Fit &&", "state == appdata.Unfit &&"}),
 	moveTooth("consent: only a drain of the holder asks", "TestADrainAsksBeforeItMovesAJobToAnotherIncompleteCopy", edit{inMachine + "holder.go", "m.leavesByDrain(paused, h, n) {", "paused && m.isDrained(h.holder) {"}),
-	moveTooth("priority beats a newer copy", "TestTheNewestCopyReplacesALostHolder", edit{inMachine + "holder.go", " || m.keepingOf(head).isNewerOn(other, n)", ""}),
+	moveTooth("priority beats a newer copy", "TestTheNewestCopyReplacesALostHolder", edit{inMachine + "holder.go", " || m.keepingOf(head).isBetterOn(other, n)", ""}),
 	moveTooth("a failed move is repeated at once", "TestAFailedLastCopyCostsOneRestart", edit{fileCopies, "!theirs.Rests ||", "true ||"}),
 	moveTooth("a group moves before it has started", "TestAHangingLastCopyCostsAGroupOneRestart", edit{fileCopies, "m.reportOf(b, owner).Began", "m.reportOf(k.head, owner).Began"}),
 	moveTooth("a shutdown waits for no copy", "TestAShutdownKeepsItsLeaseDuringALongLastCopy", edit{inMachine + "exit.go", " && !slices.ContainsFunc(m.apps, (*app).awaitsLastCopy)", ""}),

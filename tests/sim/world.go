@@ -127,6 +127,7 @@ type Stats struct {
 	NoCommand, Relisted, Outlasted, Twins, Iced, Thawed        int
 	Rehearsals, Trials, Returns                                int
 	DataWrites, LostWrites, CompleteMoves, WrongData, Undone   int
+	KeptInstants, BlurredAhead                                 int
 	Fetched, SetAside, PlannedMoves, FailedMoves               int
 
 	Losses [lossReasons]int
@@ -158,7 +159,7 @@ func (s *Stats) all() []*int {
 		&s.NoCommand, &s.Relisted, &s.Outlasted, &s.Twins, &s.Iced, &s.Thawed,
 		&s.Rehearsals, &s.Trials, &s.Returns,
 		&s.DataWrites, &s.LostWrites, &s.CompleteMoves, &s.WrongData, &s.Undone,
-		&s.Fetched, &s.SetAside, &s.PlannedMoves, &s.FailedMoves,
+		&s.KeptInstants, &s.BlurredAhead, &s.Fetched, &s.SetAside, &s.PlannedMoves, &s.FailedMoves,
 	}
 }
 

@@ -28,10 +28,19 @@ type CopyReport struct {
 
 	Database  Database `json:"database,omitzero"`
 	Undecided bool     `json:"undecided,omitempty"` // the copy of a Database is no instant, and the key "database_copies" is missing
+	Untried   bool     `json:"untried,omitempty"`   // only with Undecided: the node has yet to end an attempt to get an instant
 	Waits     bool     `json:"waits,omitempty"`     // only an operator may start the app on this copy while it is incomplete
 
 	Aside      string `json:"aside,omitempty"`       // a directory with files that were set aside
 	AsideCount int    `json:"aside_count,omitempty"` // of all such directories
+}
+
+// NoInstants is the Blur of a holder that takes none. It is no news for an app that fails over anyway, or waits anyway.
+const NoInstants = "the owner takes no instants. Remove copy_pause: 0s, or upgrade the owner from version 0.5.0"
+
+// KeepsOldInstant reports whether the node has refused a blurred copy of a database.
+func (r CopyReport) KeepsOldInstant() bool {
+	return r.Instant && r.Blur != "" && r.Database != Database{}
 }
 
 // Database is a file of a database in the data.
@@ -74,6 +83,10 @@ func WithCopy(r Report, copied CopyReport, caution Caution) Report {
 	copied.Made, copied.Instant = r.Copy.Made, r.Copy.Instant
 	if copied.Every > 0 {
 		copied = caution.Fill(copied)
+	}
+	copied.Untried = copied.Undecided && copied.Blur == ""
+	if copied.Blur == NoInstants && !copied.Undecided {
+		copied.Blur = ""
 	}
 	r.Copy = copied
 	if r.Holds {

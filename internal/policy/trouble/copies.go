@@ -7,16 +7,7 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// HasDatabase says what a database means for an app with the key "copy_every".
-func HasDatabase(kind, path string) string {
-	return fmt.Sprintf("its data has a %s database (%s), and a copy of a running database may not open", kind, path)
-}
-
-// ToChooseDatabaseCopies follows HasDatabase.
-const ToChooseDatabaseCopies = "Planned moves are safe, but if its machine is lost, the app waits. " +
-	"To keep it so, add database_copies: wait. To fail over to such a copy, add database_copies: use"
-
-// MayNotOpen warns of a start on an incomplete copy.
+// MayNotOpen warns of a start on an incomplete copy that is no instant.
 func MayNotOpen(kind string) string {
 	return fmt.Sprintf("its %s database was copied while it ran, and may not open", kind)
 }

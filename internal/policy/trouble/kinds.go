@@ -73,6 +73,7 @@ const (
 	FirstCopy      Kind = "first_copy"
 	SetAside       Kind = "set_aside"
 	DatabaseCopies Kind = "database_copies"
+	CopyBlurred    Kind = "copy_blurred"
 )
 
 // Remarks of nodes. Each has the value of its status.RemarkKind, and needs no other condition.
@@ -175,7 +176,8 @@ var Table = []Row{
 	{Kind: CopyShared, Level: Notice, Topic: appsOfNode, Meaning: "an app has `copy_every`, but its data is on shared storage, which regent does not copy"},
 	{Kind: FirstCopy, Level: Degraded, Topic: appsOfNode, Meaning: "a standby has no usable copy yet, and one is under way"},
 	{Kind: SetAside, Level: Degraded, Topic: appsOfNode, Meaning: "a node has set files aside that a copy would have destroyed"},
-	{Kind: DatabaseCopies, Level: Degraded, Meaning: "regent copies a database, and the app lacks the key `database_copies`"},
+	{Kind: DatabaseCopies, Level: Degraded, Meaning: "a standby gets no instant of a database, so a failover would wait, or would start on an old instant"},
+	{Kind: CopyBlurred, Level: Notice, Meaning: "a standby gets no instant of an app's data, so the files of its copy are from different moments"},
 
 	{Kind: Mount, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "the start of an app's unit mounts a disk that nothing unmounts"},
 	{Kind: Adopting, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "a unit or a project ran before it became an app, and has not stopped yet"},

@@ -6,13 +6,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/regent/regent/internal/testkit/bubble"
 	"github.com/regent/regent/manager/internal/guard"
 	"github.com/regent/regent/manager/internal/roster"
 	"github.com/regent/regent/policy/config"
 )
 
-func TestTheSurveyNamesAMissingRsyncAndADatabaseWithoutAChoice(t *testing.T) {
+func TestTheSurveyNamesAMissingRsyncButNoDatabase(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("PATH", dir)
 	database := make([]byte, 4096)
@@ -25,21 +24,18 @@ func TestTheSurveyNamesAMissingRsyncAndADatabaseWithoutAChoice(t *testing.T) {
 	r.Roster = new(roster.Roster)
 	r.Roster.Self = "n@a"
 
-	bubble.Test(t, func(t *testing.T) { // the search has a time limit
-		for keys, want := range map[string][]string{
-			"nodes: [n@a], copy_every: 1m":                        {"install rsync", "SQLite database (" + dir + "/orders)"},
-			"nodes: [n@a], copy_every: 1m, database_copies: wait": {"install rsync"},
-			"nodes: [n@b], copy_every: 1m":                        nil,
-			"nodes: [n@a]":                                        nil,
-		} {
-			text := "apps: {web: {command: [x], data: [/a-missing-directory, '" + dir + "'], " + keys + "}}"
-			c, err := config.Load(func(string) ([]byte, error) { return []byte(text), nil }, "c.yaml")
-			if err != nil {
-				t.Fatal(err)
-			}
-			if got := r.surveyCopies(c)["web"]; !slices.EqualFunc(got, want, strings.Contains) {
-				t.Errorf("%s: got %q", keys, got)
-			}
+	for keys, want := range map[string][]string{
+		"nodes: [n@a], copy_every: 1m": {"install rsync"},
+		"nodes: [n@b], copy_every: 1m": nil,
+		"nodes: [n@a]":                 nil,
+	} {
+		text := "apps: {web: {command: [x], data: [/a-missing-directory, '" + dir + "'], " + keys + "}}"
+		c, err := config.Load(func(string) ([]byte, error) { return []byte(text), nil }, "c.yaml")
+		if err != nil {
+			t.Fatal(err)
 		}
-	})
+		if got := r.surveyCopies(c)["web"]; !slices.EqualFunc(got, want, strings.Contains) {
+			t.Errorf("%s: got %q", keys, got)
+		}
+	}
 }

@@ -14,6 +14,9 @@ import (
 	"github.com/regent/regent/policy/config"
 )
 
+// searchMax limits the search for links, because a disk may hang.
+const searchMax = 3 * time.Second
+
 // linkSearchMax is what large data adds to each "regent apply".
 const linkSearchMax = time.Second
 

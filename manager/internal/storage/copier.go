@@ -180,6 +180,7 @@ func (c *Copier) Look(ctx context.Context, copied appdata.CopyReport, judge func
 	if r.Holds {
 		c.mu.Lock()
 		c.searched = false // the app may create a database
+		c.blur, c.pause = "", 0
 		c.mu.Unlock()
 	}
 	if r.Copy.Every > 0 {

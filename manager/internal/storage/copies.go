@@ -149,18 +149,3 @@ func (c *Copies) now() time.Duration { return time.Since(c.born) }
 
 // CheckRsync returns why this machine can't copy any data.
 func CheckRsync() error { return dircopy.Check() }
-
-// FindDatabase skips what it can't read, because a standby may lack the data.
-func FindDatabase(ctx context.Context, dirs []Dir) appdata.Database {
-	for _, dir := range dirs {
-		path, err := dir.Locate(ctx)
-		if err != nil || path == "" {
-			continue
-		}
-		db, _ := dircopy.FindDatabase(ctx, path, dir.Except)
-		if db.Kind != "" {
-			return appdata.Database{Kind: string(db.Kind), Path: db.Path}
-		}
-	}
-	return appdata.Database{}
-}

@@ -248,7 +248,7 @@ func (a *attempt) fetch(ctx context.Context, tried policy.Time, isLastTry bool) 
 	got.Fetched, got.wanted, got.end, got.blur = fetched, wanted, end, fetched.Blur
 	switch {
 	case !begin.Instants:
-		got.blur = "the owner takes no instants, because it has copy_pause: 0s, or version 0.5.0"
+		got.blur = appdata.NoInstants
 	case r.Wish == nil && !appdata.AreFinal(end.Stamps):
 		got.blur = "the app has started during the copy"
 	}

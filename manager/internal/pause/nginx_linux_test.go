@@ -1,10 +1,10 @@
 package pause_test
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -61,9 +61,13 @@ func TestNginxLosesNoByteInAThousandPauses(t *testing.T) {
 	defer clients.Wait()
 	defer endLoad()
 	for n, size := range []int{1000, 300_000, 8 << 20} {
+		conn, err := net.Dial("tcp", address)
+		if err != nil {
+			t.Fatal(err)
+		}
+		c := client{conn, bufio.NewReader(conn), make([]byte, size)}
 		clients.Go(func() {
-			c := newClient(address, size)
-			defer c.CloseIdleConnections()
+			defer func() { _ = conn.Close() }()
 			for load.Err() == nil {
 				if err := c.round(fmt.Sprint(n)); err != nil {
 					t.Errorf("client %d: %v", n, err)
@@ -104,23 +108,11 @@ func freeAddress(t *testing.T) string {
 	return l.Addr().String()
 }
 
-// client has only one connection, so that no retry can hide a broken one.
+// client has one connection. http.Client would hide a broken one by a retry, and drops a good one on a busy machine.
 type client struct {
-	http.Client
-	url     string
+	conn    net.Conn
+	answers *bufio.Reader
 	content []byte
-}
-
-func newClient(address string, size int) *client {
-	var dialed atomic.Bool
-	c := &client{url: "http://" + address, content: make([]byte, size)}
-	c.Transport = &http.Transport{MaxConnsPerHost: 1, DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
-		if dialed.Swap(true) {
-			return nil, errors.New("the connection has broken")
-		}
-		return new(net.Dialer).DialContext(ctx, network, address)
-	}}
-	return c
 }
 
 // round uploads new content, and downloads it in both ways.
@@ -142,11 +134,14 @@ func (c *client) round(name string) error {
 }
 
 func (c *client) ask(method, path string, body []byte) ([]byte, error) {
-	request, err := http.NewRequest(method, c.url+path, bytes.NewReader(body))
+	request, err := http.NewRequest(method, "http://nginx"+path, bytes.NewReader(body))
 	if err != nil {
 		return nil, err
 	}
-	answer, err := c.Do(request)
+	if err := request.Write(c.conn); err != nil {
+		return nil, err
+	}
+	answer, err := http.ReadResponse(c.answers, request)
 	if err != nil {
 		return nil, err
 	}

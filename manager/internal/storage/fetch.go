@@ -153,7 +153,7 @@ func (a *attempt) copy(ctx context.Context) (failure error) {
 				return errors.New("the members of the group keep getting different instants")
 			case muster == appdata.Blur:
 				a.dropInstant()
-				got.blur = "another member of the group has got no instant"
+				got.blur = a.blurOfMates()
 				if got.keeps {
 					got.Fetched = nil
 				}
@@ -249,8 +249,11 @@ func (a *attempt) fetch(ctx context.Context, tried policy.Time, isLastTry bool) 
 	switch {
 	case !begin.Instants:
 		got.blur = appdata.NoInstants
-	case r.Wish == nil && !appdata.AreFinal(end.Stamps):
-		got.blur = "the app has started during the copy"
+	case r.Wish != nil || appdata.AreFinal(end.Stamps):
+	case r.Last:
+		got.blur = "the app has left no final stamp"
+	default: // the next attempt wishes an instant, and finds the files in the stage
+		return got, errors.New("the app has started during the copy")
 	}
 	return got, nil
 }

@@ -3,6 +3,7 @@ package storage
 // How do the members of a group commit the same instant on a standby? Each makes its own attempt, and waits for the others.
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -108,4 +109,15 @@ func (a *attempt) dropInstant() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.instants.has = 0
+}
+
+// blurOfMates returns why the group has no common instant.
+func (a *attempt) blurOfMates() string {
+	blur := ""
+	for _, mate := range a.mates {
+		mate.mu.Lock()
+		blur = cmp.Or(blur, mate.blur)
+		mate.mu.Unlock()
+	}
+	return cmp.Or(blur, "another member of the group has got no instant")
 }

@@ -292,10 +292,11 @@ examples: ## redis and a floating address on three hosts, with faults; needs roo
 installation: package ## the packages on machines with systemd: the guide, units, and the examples for "regent run"; needs root
 	$(call GATE,./tests/install) -parallel 4 $(SHORT) -args -install
 
-# Needs what "make installation" needs. The test of slow disks needs cgroup v1.
+# Needs what "make installation" needs, and Debian's mariadb-server, slapd, python3-psycopg2, python3-pymysql and python3-ldap.
+# The test of slow disks needs cgroup v1.
 copies: ARCHS = $(shell go env GOARCH)
-copies: package ## copy_every through 20 planned moves and 20 power losses, on slow links, and on slow and full disks
-	go test ./tests/install -run '^TestCopies' -v -count=1 -parallel 1 -timeout 60m -install -copy-rounds=20 $(TESTFLAGS)
+copies: package ## copy_every through 20 planned moves and 20 power losses, on slow links and disks, and with six kinds of databases
+	go test ./tests/install -run '^TestCopies' -v -count=1 -parallel 1 -timeout 60m -install -copy-rounds=20 -copy-samples=30 $(TESTFLAGS)
 
 # Needs root on Debian. These releases have rsync 3.2.3, 3.2.7 and the newest. Without root, an old rsync does not confine a peer,
 # as docs/limits.md says, so that test is left out.

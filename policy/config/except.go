@@ -57,6 +57,9 @@ func (d *decoder) checkExcept(a App) {
 		dir, inside := cutData(a.Data, body)
 		parent := except.LeftOutParent(strings.Trim(body, "/"))
 		switch {
+		case i == len(a.CopyExcept)-1 && !isNegated && strings.Trim(body, "*/") == "" && !strings.HasSuffix(body, "/") && !hasParent:
+			e := d.errorf(at, "%q in copy_except of %s leaves out all of its data", text, a.Name)
+			e.Hint = "name what to leave out, or take some paths back with a later pattern such as !/db"
 		case dir != "" && inside == "/":
 			e := d.errorf(at, "copy_except of %s names all of its data %q", a.Name, dir)
 			e.Hint = "name a path inside it, such as /cache, or remove the directory from data"

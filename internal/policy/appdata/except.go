@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -39,6 +40,23 @@ func (e Except) Equal(other Except) bool { return slices.Equal(e.Texts(), other.
 
 // LeavesOut is for a walk, which enters no directory that is left out. So it does not judge the parents of the file.
 func (e Except) LeavesOut(file string, isDir bool) bool {
+	return e.matches(file, isDir) && !e.isLogOfDatabase(file, isDir)
+}
+
+// databaseLog matches the logs of PostgreSQL, MariaDB, MySQL, and LevelDB and its kind.
+var databaseLog = regexp.MustCompile(`(^|/)((pg_wal|#innodb_redo)(/|$)|(ib_logfile\d+|aria_log(_control|\.\d+)|0\d{5,}\.log)$)`)
+
+// isLogOfDatabase reports whether a file has commits. A pattern such as *.log is not meant for it, and the copy would be damaged.
+func (e Except) isLogOfDatabase(file string, isDir bool) bool {
+	for _, suffix := range []string{"-wal", "-journal"} { // SQLite's
+		if database, ok := strings.CutSuffix(file, suffix); ok && !isDir {
+			return !e.matches(database, false)
+		}
+	}
+	return databaseLog.MatchString(file)
+}
+
+func (e Except) matches(file string, isDir bool) bool {
 	name := file[strings.LastIndexByte(file, '/')+1:]
 	for i := len(e.patterns) - 1; i >= 0; i-- { // the last match decides
 		if p := &e.patterns[i]; p.matches(file, name, isDir) {

@@ -81,3 +81,18 @@ func BenchmarkLeavesOut(b *testing.B) {
 		except.LeavesOut("uploads/2026/11/holiday-0042.jpg", false)
 	}
 }
+
+func TestTheLogOfADatabaseIsNeverLeftOutAlone(t *testing.T) {
+	except, err := ParseExcept([]string{"*log*", "*-wal", "pg_wal/", "cache.db*"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for file, want := range map[string]bool{
+		"a.db-wal": false, "db/000003.log": false, "ib_logfile0": false, "aria_log.00000001": false, "main/pg_wal/": false,
+		"cache.db-wal": true, "access.log": true, "20270104.log": true, "logs/": true,
+	} {
+		if path, isDir := strings.CutSuffix(file, "/"); except.LeavesOut(path, isDir) != want {
+			t.Errorf("%s: want %v", file, want)
+		}
+	}
+}

@@ -129,8 +129,9 @@ func (t cgroupTarget) Hold(ctx context.Context) (func() bool, error) {
 		return nil, err
 	}
 	thaw := func() {
-		t.lid.Open()
-		forget()
+		if t.lid.Open() { // otherwise the warden does it
+			forget()
+		}
 	}
 	held, err := t.lid.Close(ctx)
 	if err != nil {

@@ -3,6 +3,7 @@ package icebox
 import (
 	"context"
 	"errors"
+	"io/fs"
 	"slices"
 	"strings"
 	"time"
@@ -39,8 +40,12 @@ func (l Lid) Close(ctx context.Context) (held func() bool, _ error) {
 
 // standsStill asks each cgroup, because the kernel may call a parent frozen for its own processes or its children alone.
 func (l Lid) standsStill() bool {
-	return !slices.ContainsFunc(Box(l).tree(), func(b Box) bool { return strings.Contains(b.read("cgroup.events"), "frozen 0") })
+	runs := func(b Box) bool { return strings.Contains(b.read("cgroup.events"), "frozen 0") }
+	return strings.Contains(Box(l).read("cgroup.events"), "frozen 1") && !slices.ContainsFunc(Box(l).tree(), runs)
 }
 
-// Open ends a pause. It does nothing if the cgroup is gone.
-func (l Lid) Open() { _ = Box(l).write("cgroup.freeze", "0") }
+// Open ends a pause. It reports whether that has worked, or whether the cgroup is gone.
+func (l Lid) Open() bool {
+	err := Box(l).write("cgroup.freeze", "0")
+	return err == nil || errors.Is(err, fs.ErrNotExist)
+}

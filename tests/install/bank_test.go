@@ -5,14 +5,16 @@ package install
 import (
 	"bufio"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -187,24 +189,62 @@ func (c *cluster) sample(t *testing.T, b bank, standby *machine, after time.Time
 		if stamp, ok = b.stampOn(standby); !ok || !stamp.Time.UTC().After(after) {
 			return fmt.Sprintf("%+v", stamp), false
 		}
+		// A commit removes the stamp first, and replaces whole files. So the open files stay as they are now.
+		files, err := b.openFiles(standby)
+		defer func() {
+			for _, f := range files {
+				_ = f.Close()
+			}
+		}()
+		if still, ok := b.stampOn(standby); err != nil || !ok || still != stamp {
+			return fmt.Sprint("the copy has changed meanwhile: ", err), false
+		}
 		for _, app := range b.apps {
 			c.hub.asRoot(t, "find "+app.dir+" -mindepth 1 -delete")
-			entries, err := os.ReadDir(standby.path(app.dir))
-			rig.Check(t, err)
-			args := []string{"-a", "-t", c.hub.path(app.dir)}
-			for _, e := range entries {
-				if appdata.IsData(e.Name()) {
-					args = append(args, standby.path(app.dir+"/"+e.Name()))
-				}
-			}
-			if out, err := exec.Command("cp", args...).CombinedOutput(); err != nil {
-				return string(out), false
-			}
 		}
-		still, ok := b.stampOn(standby) // a commit begins by removing the stamp
-		return "the copy has changed meanwhile", ok && still == stamp
+		for _, f := range files {
+			duplicate(t, f, c.hub.path(strings.TrimPrefix(f.Name(), standby.path(""))))
+		}
+		return "", true
 	})
 	return stamp
+}
+
+// openFiles returns the files and directories of the data, each after its parent.
+func (b bank) openFiles(m *machine) (files []*os.File, err error) {
+	for _, app := range b.apps {
+		err = errors.Join(err, filepath.WalkDir(m.path(app.dir), func(path string, e fs.DirEntry, err error) error {
+			switch {
+			case err != nil:
+				return err
+			case !appdata.IsData(e.Name()) && e.IsDir():
+				return fs.SkipDir
+			case !appdata.IsData(e.Name()):
+				return nil
+			}
+			f, err := os.Open(path)
+			if err == nil {
+				files = append(files, f)
+			}
+			return err
+		}))
+	}
+	return files, err
+}
+
+func duplicate(t *testing.T, from *os.File, path string) {
+	info, err := from.Stat()
+	rig.Check(t, err)
+	if info.IsDir() {
+		rig.Check(t, os.MkdirAll(path, info.Mode()))
+	} else {
+		to, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY, info.Mode())
+		rig.Check(t, err)
+		_, err = io.Copy(to, from)
+		rig.Check(t, errors.Join(err, to.Close()))
+	}
+	owner := info.Sys().(*syscall.Stat_t)
+	rig.Check(t, os.Chown(path, int(owner.Uid), int(owner.Gid)))
 }
 
 // audit opens the sample on the hub, and returns the number of its last commit.

@@ -18,8 +18,9 @@ import (
 )
 
 const (
-	block = 16 << 10
-	piece = 16 * block
+	block     = 16 << 10
+	piece     = 16 * block
+	smallFile = 1 << 20
 	// Above these sizes, a file is not read during a pause if it only grows, or if it has been quiet since its last reading.
 	largeFile = 32 << 20
 	hugeFile  = 256 << 20
@@ -32,6 +33,7 @@ var (
 
 // busyFile is what the shadow has of one file. Its sums always describe the shadow with the held patches.
 type busyFile struct {
+	path    string           // its last name
 	seen    version          // before the last reading
 	size    int64            // of the shadow
 	sums    map[int64]uint64 // by the number of the block; a block of zeros has none
@@ -41,6 +43,7 @@ type busyFile struct {
 
 	doubted   bool // it may have changed since, and kept its version
 	changed   bool // the last reading has found other content
+	isRevised bool // it has been seen in two versions
 	rewritten bool // it has done more than grow
 
 	// If only its end was read, the blocks below this offset must be compared after the pause. They are as before it,

@@ -198,7 +198,7 @@ func (c *Camera) prepareShadows(ctx context.Context, scene Scene, advance func()
 	defer c.mu.Unlock()
 	for _, file := range c.moved {
 		if s := c.shadows.of[file.source]; s != nil {
-			s.want(file.path, file.inode)
+			s.spoilers[file.inode] = spoiler{file.path, time.Now()}
 			s.spoiledAt = time.Now()
 		}
 	}

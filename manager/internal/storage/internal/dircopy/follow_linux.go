@@ -23,7 +23,8 @@ func (t *take) follow(v *view, it item, p *pass) error {
 	isDoubted := t.doubts(v, it)
 	from := f.startFor(it.version, isDoubted)
 	if f != nil {
-		f.pass = t.serial
+		f.pass, f.path = t.serial, it.path
+		f.isRevised = f.isRevised || f.seen.mtime != it.mtime
 		f.closeLater()
 	}
 	if from < 0 {
@@ -130,7 +131,7 @@ func (t *take) adopt(v *view, it item, file *os.File) (*busyFile, error) {
 	if err := v.store.unlink(nameOf(it.inode)); err != nil {
 		return nil, err
 	}
-	f := &busyFile{sums: map[int64]uint64{}, pass: t.serial, doubted: true}
+	f := &busyFile{path: it.path, sums: map[int64]uint64{}, pass: t.serial, doubted: true}
 	v.files[it.inode] = f
 	return f, nil
 }

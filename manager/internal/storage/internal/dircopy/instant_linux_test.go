@@ -520,3 +520,20 @@ func TestMappingsOutsideTheAppAreSettledTogether(t *testing.T) {
 		}
 	}
 }
+
+func TestFilesThatWereWrittenOnceLeaveTheShadow(t *testing.T) {
+	scope.Slow(t)
+	p := newPair(t)
+	p.withCamera()
+	p.sh(`mkdir few; cd few; for i in 1 2 3; do echo $i >$i; done`)
+	p.copyInstant()
+	if p.shadowBytes() == 0 {
+		t.Fatal("young files have no shadow")
+	}
+	p.calm()
+	p.sh(fmt.Sprintf(`mkdir many; cd many; seq %d | split -l 1 -a 4`, 2*floodMin))
+	p.copyExactly()
+	if p.shadowBytes() != 0 {
+		t.Errorf("the shadow has %d bytes", p.shadowBytes())
+	}
+}

@@ -23,7 +23,6 @@ func BenchmarkPause(b *testing.B) {
 				p.random(fmt.Sprint(i%250, "/", i), 100)
 			}
 			p.random("db", c.megabytes*1e6)
-			p.calm()
 			db, page := p.open("db"), make([]byte, 4096)
 			app.run(func(n int) {
 				copy(page, number(n))

@@ -55,13 +55,15 @@ func (v *view) isRestless(it item) bool {
 	return it.isRegular() && (v.isYoung(it.version) || len(v.mapped.writersOf(it.path, it.version, v.data.device)) > 0)
 }
 
+func (v *view) isRecent(it item) bool {
+	return v.eagerFrom != 0 && it.size <= largeFile && it.ctime >= v.eagerFrom && it.ctime <= time.Now().UnixNano()
+}
+
 func (v *view) needsShadow(it item) bool {
-	isRecent := v.eagerFrom != 0 && it.size <= largeFile && it.ctime >= v.eagerFrom && it.ctime <= time.Now().UnixNano()
 	if !it.isRegular() {
-		return (isRecent || v.isYoung(it.version)) && !it.isDevice()
+		return (v.isRecent(it) || v.isYoung(it.version)) && !it.isDevice()
 	}
-	_, isWanted := v.wanted[it.inode]
-	return isRecent || isWanted || v.files[it.inode] != nil || v.isRestless(it)
+	return v.isRecent(it) || v.wanted[it.inode] || v.files[it.inode] != nil || v.isRestless(it)
 }
 
 func pathIn(parent, name string) string {
@@ -118,7 +120,7 @@ func (v *view) scanDir(d dir, path string) (err error) {
 	}
 	for _, name := range names {
 		child := pathIn(path, name)
-		if _, isBusyDir := v.busyDirs[child]; !v.whole && !isBusyDir && v.crowds[path][name] {
+		if !v.whole && !v.busyDirs[child] && v.crowds[path][name] {
 			result.items = append(result.items, item{path: child})
 			continue
 		}
@@ -137,9 +139,8 @@ func (v *view) scanDir(d dir, path string) (err error) {
 // scanItem ignores a file that vanishes. The second scan of the pass, or the walk, notices that.
 func (v *view) scanItem(d dir, name string, it *item) (err error) {
 	it.isBusy = it.exists() && v.needsShadow(*it)
-	_, wasBusy := v.busyDirs[it.path]
 	switch {
-	case it.isDir() && (v.whole || wasBusy || it.isBusy):
+	case it.isDir() && (v.whole || v.busyDirs[it.path] || it.isBusy):
 		sub, err := d.sub(name)
 		if err != nil {
 			return about(it.path, unlessGone(err))

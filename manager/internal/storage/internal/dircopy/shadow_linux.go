@@ -40,18 +40,18 @@ type shadows struct {
 	gone chan struct{} // is closed then
 }
 
-// newShadows knows the busy files of the last ones, unless those are nil.
+// newShadows knows what has spoiled the transfers from the last ones, unless those are nil.
 func newShadows(spare string, scene Scene, last *shadows) *shadows {
 	all := &shadows{of: map[string]*shadow{}, gone: make(chan struct{})}
 	all.users.Store(1)
 	for _, source := range scene.Sources {
 		all.of[source.Path] = &shadow{
 			path: source.Path, spare: spare, home: noDir, root: noDir, store: noDir,
-			files: map[int64]*busyFile{}, wanted: map[int64]time.Time{}, busyDirs: map[string]time.Time{},
+			files: map[int64]*busyFile{}, spoilers: map[int64]spoiler{},
 		}
 		if last != nil && last.of[source.Path] != nil {
 			s, old := all.of[source.Path], last.of[source.Path]
-			s.wanted, s.busyDirs, s.spoiledAt = old.wanted, old.busyDirs, old.spoiledAt
+			s.spoilers, s.spoiledAt = old.spoilers, old.spoiledAt
 		}
 	}
 	return all
@@ -114,12 +114,19 @@ type shadow struct {
 	odd               []string // the names in the store that are no regular files
 
 	files     map[int64]*busyFile
-	wanted    map[int64]time.Time  // files that a take or a transfer has missed, and when
-	busyDirs  map[string]time.Time // each is listed during a pause. With each come those above it
-	crowds    map[string]crowd     // by the path of a large directory
-	count     int                  // of all files, at the last walk
+	spoilers  map[int64]spoiler // by their inodes
+	wanted    map[int64]bool    // the files that this take must keep
+	busyDirs  map[string]bool   // this take lists them during a pause. With each come those above it
+	crowds    map[string]crowd  // by the path of a large directory
+	count     int               // of all files, at the last walk
 	walkTime  time.Duration
 	spoiledAt time.Time // when a file last changed between an instant and its transfer
+}
+
+// spoiler is a file that has changed between an instant and its transfer.
+type spoiler struct {
+	path string
+	at   time.Time
 }
 
 // crowd has the names that were quiet at the last walk.
@@ -127,15 +134,15 @@ type crowd map[string]bool
 
 // want makes a file busy.
 func (s *shadow) want(path string, inode int64) {
-	s.wanted[inode] = time.Now()
+	s.wanted[inode] = true
 	parent, name := split(path)
 	delete(s.crowds[parent], name)
 	s.wantDir(parent)
 }
 
 func (s *shadow) wantDir(path string) {
-	for now := time.Now(); path != top; path, _ = split(path) {
-		s.busyDirs[path] = now
+	for ; path != top; path, _ = split(path) {
+		s.busyDirs[path] = true
 	}
 }
 
@@ -244,24 +251,30 @@ func (s *shadow) forgetAll() {
 	}
 }
 
-// prune forgets what has been quiet for long. A large file that has only grown may be a finished upload, so it goes sooner.
-func (s *shadow) prune(every time.Duration) {
-	old := time.Now().Add(-retention(every))
-	grown := time.Now().Add(-2 * time.Minute).UnixNano()
-	for inode, at := range s.wanted {
-		if at.Before(old) {
-			delete(s.wanted, inode)
+// prune begins a take. It forgets what is not likely to change again: a file that has been quiet for long, a small one that was
+// written once, and a large one that has stopped growing.
+func (v *view) prune(every time.Duration) {
+	v.wanted, v.busyDirs = map[int64]bool{}, map[string]bool{}
+	for inode, file := range v.spoilers {
+		if time.Since(file.at) > retention(every) {
+			delete(v.spoilers, inode)
+		} else {
+			v.want(file.path, inode)
 		}
 	}
-	for path, at := range s.busyDirs {
-		if at.Before(old) {
-			delete(s.busyDirs, path)
+	for inode, f := range v.files {
+		keepFor := retention(every)
+		switch {
+		case f.size > largeFile && !f.rewritten:
+			keepFor = min(keepFor, 2*time.Minute)
+		case f.size < smallFile && !f.isRevised:
+			keepFor = 0
 		}
-	}
-	for inode, f := range s.files {
-		isDone := f.seen.ctime < old.UnixNano() || f.size > largeFile && !f.rewritten && f.seen.ctime < grown
-		if _, isWanted := s.wanted[inode]; isDone && !isWanted && !f.doubted {
-			s.forget(inode)
+		it := item{path: f.path, version: f.seen}
+		if v.wanted[inode] || v.isRestless(it) || v.isRecent(it) || time.Since(time.Unix(0, f.seen.ctime)) < keepFor {
+			v.want(f.path, inode)
+		} else {
+			v.forget(inode)
 		}
 	}
 }

@@ -27,6 +27,7 @@ const (
 	hopeTime           = time.Second
 	// smallTree is the number of files that a pause can scan twice in about 25 ms.
 	smallTree = 4000
+	floodMin  = 1000 // files
 	// heldMax limits the changed blocks that wait in memory for the end of a pause. A write may have to wait for the disk.
 	heldMax = 32 << 20
 	// A direct write may land long after its ctime, even in a frozen app.
@@ -50,7 +51,10 @@ const (
 	noRoomText    = "%s is busy, and the owner has %v. Free some space there, " + orExcept
 )
 
-var errPauseOver = errors.New("the pause is over")
+var (
+	errPauseOver = errors.New("the pause is over")
+	errFlooded   = errors.New("too many files are new")
+)
 
 // take is the work for one instant. It has the camera's turn.
 type take struct {
@@ -62,6 +66,7 @@ type take struct {
 	began        time.Time
 	stood        time.Duration
 	pausedMisses int
+	hasWaited    bool // see awaitEbb
 
 	views  []*view
 	passes int
@@ -104,19 +109,22 @@ func (t *take) run(result *instant) error {
 			t.lastPause = t.stood
 		}
 	}()
+	t.begin(recentMappings())
 	var setback error
 	for pauses, hopes, began := 0, 0, time.Now(); pauses < pausesMax; {
 		isFirst := t.passes == 0
 		t.prepare()
 		live, err := t.pass()
-		if err != nil {
-			return err
-		}
 		missed := ""
-		if live.isStill() || isFirst { // the first walk finds the busy directories
-			if missed, err = t.finish(live, result); err != nil || result.At != 0 {
-				return err
-			}
+		if err == nil && (live.isStill() || isFirst) { // the first walk finds the busy directories
+			missed, err = t.finish(live, result)
+		}
+		if result.At == 0 && isFirst && t.isFlooded() {
+			t.awaitEbb()
+			continue
+		}
+		if err != nil || result.At != 0 {
+			return err
 		}
 		isSurelyBusy := len(live.moving) > 0 && !live.hasNew && missed == ""
 		if isFirst && !isSurelyBusy || live.isStill() && t.passes <= 2 || live.hasNew && t.passes == 2 {
@@ -158,12 +166,35 @@ func (t *take) open() error {
 		if err := s.clearTree(); err != nil {
 			return err
 		}
-		s.prune(t.scene.Every)
 		if time.Since(s.spoiledAt) < eagerFor {
 			t.views[len(t.views)-1].eagerFrom = t.began.Add(-retention(t.scene.Every)).UnixNano()
 		}
 	}
 	return nil
+}
+
+func (t *take) begin(mapped mappings) {
+	t.passes, t.misses = 0, 0
+	for _, v := range t.views {
+		v.mapped, v.busy = mapped, nil
+		v.prune(t.scene.Every)
+	}
+}
+
+// isFlooded reports whether very many files have just become busy, as after an unpacked archive or chown -R.
+func (t *take) isFlooded() bool {
+	count := 0
+	for _, v := range t.views {
+		count += max(len(v.busy), len(v.wanted)) - len(v.files)
+	}
+	return count > floodMin && !t.hasWaited
+}
+
+// awaitEbb lets the files that are done become quiet, so that they need no shadow.
+func (t *take) awaitEbb() {
+	t.hasWaited = true
+	async.Sleep(t.ctx, writeTime+tick)
+	t.begin(mappingsWithin(0))
 }
 
 func (t *take) close() {
@@ -395,6 +426,9 @@ func (t *take) pass() (p pass, err error) {
 		if needs, _ := t.readTime(); time.Until(t.deadline) < needs+p.scanTime {
 			return p, errPauseOver
 		}
+	}
+	if t.passes == 1 && t.isFlooded() {
+		return p, errFlooded
 	}
 	t.awaitTick()
 	for _, v := range t.views {

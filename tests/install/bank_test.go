@@ -128,12 +128,13 @@ func (c *cluster) startBanks(t *testing.T, banks ...bank) {
 			t.Log(story)
 		}
 	})
-	config := "hosts: {a: 10.0.0.1, b: 10.0.0.2, c: 10.0.0.3}\nservers: [regent@a, regent@b, regent@c]\napps:\n"
+	var config strings.Builder
+	config.WriteString("hosts: {a: 10.0.0.1, b: 10.0.0.2, c: 10.0.0.3}\nservers: [regent@a, regent@b, regent@c]\napps:\n")
 	common := "install -m 644 /src/tests/install/testdata/bank.py /usr/local/bin; mkdir " + bankNotes + "\n"
 	prepare := ""
 	for _, b := range banks {
 		for _, app := range b.apps {
-			config += fmt.Sprintf("  %s: {%s, copy_every: 5s, nats: false}\n", app.name, app.keys)
+			fmt.Fprintf(&config, "  %s: {%s, copy_every: 5s, nats: false}\n", app.name, app.keys)
 			common += "mkdir -p " + app.dir + "\n"
 		}
 		prepare += b.prepare + "\n"
@@ -147,7 +148,7 @@ func (c *cluster) startBanks(t *testing.T, banks ...bank) {
 	for _, m := range c.all {
 		m.asRoot(t, common+prepare+"dpkg -i regent_*.deb; echo "+cookie+" | install -m 400 /dev/stdin /etc/regent/cookie")
 	}
-	c.writeConfig(t, config)
+	c.writeConfig(t, config.String())
 	for _, m := range c.all {
 		m.asRoot(t, "echo 'REGENT_FLAGS=--sname regent --http 127.0.0.1:9180' >/etc/regent/node.env; systemctl start regent")
 	}

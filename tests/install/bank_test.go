@@ -130,18 +130,20 @@ func (c *cluster) startBanks(t *testing.T, banks ...bank) {
 	})
 	var config strings.Builder
 	config.WriteString("hosts: {a: 10.0.0.1, b: 10.0.0.2, c: 10.0.0.3}\nservers: [regent@a, regent@b, regent@c]\napps:\n")
-	common := "install -m 644 /src/tests/install/testdata/bank.py /usr/local/bin; mkdir " + bankNotes + "\n"
-	prepare := ""
+	var dirs, preparations []string
 	for _, b := range banks {
 		for _, app := range b.apps {
 			fmt.Fprintf(&config, "  %s: {%s, copy_every: 5s, nats: false}\n", app.name, app.keys)
-			common += "mkdir -p " + app.dir + "\n"
+			dirs = append(dirs, app.dir)
 		}
-		prepare += b.prepare + "\n"
+		preparations = append(preparations, b.prepare)
 		if b.client {
-			prepare += "systemd-run --unit=client-" + b.name() + " " + b.command("run") + "\n"
+			preparations = append(preparations, "systemd-run --unit=client-"+b.name()+" "+b.command("run")+"\n")
 		}
 	}
+	prepare := strings.Join(preparations, "\n") + "\n"
+	common := "install -m 644 /src/tests/install/testdata/bank.py /usr/local/bin; mkdir " + bankNotes + "\n"
+	common += "mkdir -p " + strings.Join(dirs, " ") + "\n"
 	// A boot makes these directories.
 	common += "systemd-tmpfiles --create --prefix=/run/postgresql --prefix=/run/mysqld\n"
 	cookie := c.hub.asRoot(t, common+"cat cookie")

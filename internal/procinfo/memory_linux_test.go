@@ -54,3 +54,24 @@ func inodesOf(all []Mapping) (inodes []uint64) {
 	}
 	return inodes
 }
+
+func TestDirectInodes(t *testing.T) {
+	dir := t.TempDir()
+	inodeOf := func(name string, flags int) uint64 {
+		f, err := os.OpenFile(dir+"/"+name, os.O_CREATE|os.O_RDWR|flags, 0o600)
+		if err != nil {
+			t.Skip(err) // not all file systems have direct I/O
+		}
+		t.Cleanup(func() { _ = f.Close() })
+		var s unix.Stat_t
+		if err := unix.Fstat(int(f.Fd()), &s); err != nil {
+			t.Fatal(err)
+		}
+		return s.Ino
+	}
+	inodeOf("plain", 0)
+	direct := inodeOf("direct", unix.O_DIRECT)
+	if got := DirectInodes(Self); !slices.Equal(got, []uint64{direct}) {
+		t.Errorf("got %v, want %d", got, direct)
+	}
+}

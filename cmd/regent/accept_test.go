@@ -205,7 +205,7 @@ func TestAStartThatFindsOtherDataGoesToTheNextNode(t *testing.T) {
 		s.does("restart web", 1)
 		s.runs("web", "n2@h")
 		s.does("stop web", 0)
-		s.does("accept web --on n1@h --yes", 1, "can't read", "read and write that directory")
+		s.does("accept web --on n1@h --yes", 1, "is not a directory", "Put the file into a directory")
 		s.does("start web", 0)
 		if out := s.does("nodes", 0); strings.Count(out, " up ") != 3 {
 			s.t.Fatal(out)

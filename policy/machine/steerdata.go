@@ -1,7 +1,6 @@
 package machine
 
 import (
-	"reflect"
 	"slices"
 
 	"github.com/regent/regent/internal/policy/appdata"
@@ -33,7 +32,7 @@ func (d *dataSteerer) steer(m *Machine) {
 	}
 	d.stale = false
 	for _, a := range apps {
-		if s := d.steeringOf(m, a); !reflect.DeepEqual(s, a.steering) {
+		if s := d.steeringOf(m, a); !s.Equal(a.steering) {
 			a.steering = s
 			m.noteDecided(a)
 			m.do(SteerData{a.App, s})

@@ -1,6 +1,9 @@
 package appdata
 
-import "testing"
+import (
+	"reflect"
+	"testing"
+)
 
 func TestAStandbyWithTheSameInstantSetsNothingAside(t *testing.T) {
 	instant := Stamp{ID: "x", Node: "a@h", Since: 1, Start: 1, Age: 9e9, Time: 9000, Instant: true}
@@ -11,6 +14,27 @@ func TestAStandbyWithTheSameInstantSetsNothingAside(t *testing.T) {
 	for stamp, want := range map[Stamp]bool{instant: true, later: false, blurred: false} {
 		if got := r.isIn("c@h", Found{Name: "/d", Stamp: stamp}, next); got != want {
 			t.Errorf("%+v: got %v", stamp, got)
+		}
+	}
+}
+
+func TestEachFieldOfASteeringIsCompared(t *testing.T) {
+	for field := range reflect.TypeFor[Steering]().Fields() {
+		var s Steering
+		switch v := reflect.ValueOf(&s).Elem().FieldByIndex(field.Index); {
+		case v.Kind() == reflect.Slice:
+			v.Set(reflect.MakeSlice(v.Type(), 1, 1))
+		case v.Kind() == reflect.Bool:
+			v.SetBool(true)
+		case v.Kind() == reflect.Struct:
+			v.Field(0).SetInt(1)
+		case v.CanUint():
+			v.SetUint(1)
+		default:
+			v.SetInt(1)
+		}
+		if s.Equal(Steering{}) || !s.Equal(s) {
+			t.Errorf("Equal ignores %s", field.Name)
 		}
 	}
 }

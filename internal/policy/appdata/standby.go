@@ -25,6 +25,13 @@ type Steering struct {
 	Worse     []Copy      // of the nodes that come after this one in the list
 }
 
+// Equal is called for each app in each step, so it must not allocate.
+func (s Steering) Equal(o Steering) bool {
+	return s.Looks == o.Looks && s.Owns == o.Owns && s.Highest == o.Highest && s.Round == o.Round &&
+		slices.Equal(s.Nodes, o.Nodes) && slices.Equal(s.Failed, o.Failed) &&
+		slices.Equal(s.Reachable, o.Reachable) && slices.Equal(s.Worse, o.Worse)
+}
+
 // Copy is the copy of another node.
 type Copy struct {
 	Node node.Name

@@ -19,6 +19,7 @@ import (
 // Writer is a running member of a group, which may write to the data.
 type Writer = dircopy.App
 
+// shadowDir is also named in package private, which must accept what a crash leaves there.
 func (c *Copies) shadowDir() string { return filepath.Join(c.Dir, ".shadows") }
 
 // cameraOf returns the camera that all members of a group share.

@@ -109,6 +109,8 @@ func walk(dir string, shared func(path, inside string, info fs.FileInfo) error) 
 			return err
 		case path == filepath.Join(dir, "lost+found") && info.IsDir() && disk.Owner(info) == 0:
 			return fs.SkipDir // it belongs to the file system
+		case filepath.Dir(path) == filepath.Join(dir, "copies", ".shadows") && info.IsDir():
+			return fs.SkipDir // a shadow has an app's files, with their owners and links. The next run only removes it
 		case info.Mode().Type() == fs.ModeSymlink:
 			return fmt.Errorf("%w: %s is a symbolic link. Put the file itself there, or run: rm %[2]s", ErrUnsafe, path)
 		case volume >= 0 && disk.Group(info) == volume && info.Mode()&groupAccess != 0 && check(path, info, writable&^groupAccess) == nil:

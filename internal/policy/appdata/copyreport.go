@@ -80,7 +80,8 @@ func Shorten(text string) string {
 
 // WithCopy completes a report of Judge. A holder has no copy, and tells only what the moves need.
 func WithCopy(r Report, copied CopyReport, caution Caution) Report {
-	copied.Made, copied.Instant = r.Copy.Made, r.Copy.Instant
+	copied.Made = r.Copy.Made
+	copied.Instant = r.Copy.Instant
 	if copied.Every > 0 {
 		copied = caution.Fill(copied)
 	}

@@ -59,7 +59,8 @@ func Dated(s Stamp, listed policy.Time, isInstant bool) Stamp {
 	s.Time = s.Time.Add(time.Duration(shift))
 	s.Took -= shift
 	if isInstant {
-		s.Took, s.Instant = max(exact-shift, 0), true
+		s.Took = max(exact-shift, 0) // what the stamp could not follow
+		s.Instant = true
 	}
 	return s
 }

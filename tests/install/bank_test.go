@@ -35,6 +35,7 @@ type bank struct {
 	unit    string // the hub starts it to open a copy
 	client  bool   // bank.py runs outside the app
 	prepare string // a script for each machine
+	heavy   bool   // bank.py commits without a rest
 }
 
 type bankApp struct {
@@ -43,6 +44,18 @@ type bankApp struct {
 }
 
 func (b bank) name() string { return b.apps[0].name }
+
+func (b bank) underHeavyLoad() bank {
+	b.heavy = true
+	return b
+}
+
+func (b bank) load() string {
+	if b.heavy {
+		return "heavy"
+	}
+	return "light"
+}
 
 func (b bank) command(action string) string {
 	return strings.Join([]string{bankProgram, action, b.kind, b.name()}, " ")
@@ -120,7 +133,7 @@ func (c *cluster) addSysVUnit(t *testing.T, unit string) {
 }
 
 // startBanks returns when each bank commits on a, and both standbys have an instant with some of these commits.
-// The clients run on all machines, and wait there for their server.
+// A heavy load begins only then. The clients run on all machines, and wait there for their server.
 func (c *cluster) startBanks(t *testing.T, banks ...bank) {
 	t.Cleanup(func() {
 		if t.Failed() {
@@ -135,6 +148,9 @@ func (c *cluster) startBanks(t *testing.T, banks ...bank) {
 		for _, app := range b.apps {
 			fmt.Fprintf(&config, "  %s: {%s, copy_every: 5s, nats: false}\n", app.name, app.keys)
 			dirs = append(dirs, app.dir)
+		}
+		if b.unit == "slapd.service" {
+			c.addSysVUnit(t, b.unit)
 		}
 		preparations = append(preparations, b.prepare)
 		if b.client {
@@ -168,6 +184,9 @@ func (c *cluster) startBanks(t *testing.T, banks ...bank) {
 				return ok && stamp.Instant && stamp.Time.UTC().After(first.at)
 			})
 		}
+	}
+	for _, b := range banks {
+		c.a.asRoot(t, "touch "+bankNotes+b.name()+"."+b.load())
 	}
 }
 
@@ -311,4 +330,11 @@ func (c *commits) after(t *testing.T, n int) []commit {
 	all := c.all(t)
 	i, _ := slices.BinarySearchFunc(all, n+1, func(c commit, n int) int { return c.n - n })
 	return all[i:]
+}
+
+// rateSince returns the commits a second, up to the last one.
+func (c *commits) rateSince(t *testing.T, began time.Time) float64 {
+	all := c.all(t)
+	i, _ := slices.BinarySearchFunc(all, began, func(c commit, at time.Time) int { return c.at.Compare(at) })
+	return float64(len(all)-i) / all[len(all)-1].at.Sub(began).Seconds()
 }

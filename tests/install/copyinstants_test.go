@@ -6,9 +6,11 @@ import (
 	"flag"
 	"fmt"
 	"maps"
+	"os"
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -16,22 +18,44 @@ import (
 
 	"github.com/regent/regent/internal/testkit/promise"
 	"github.com/regent/regent/internal/testkit/wait"
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 var copySamples = flag.Int("copy-samples", 0, "open so many copies of each database under each load; 0: a short test of SQLite alone")
 
-// TestCopiesOfDatabases opens the copies of databases that commit side by side. Then it cuts the power of their owner.
+// lossMax is how many seconds of commits a power loss may cost at "copy_every: 5s", on a quiet machine.
+const lossMax = 10 * time.Second
+
+// TestCopiesOfDatabases gives each database a heavy load in one subtest, and a light load in another.
+// Copies come only every five seconds, so one database at a time would take half an hour. All at once would starve each other.
 func TestCopiesOfDatabases(t *testing.T) {
 	t.Parallel()
+	journal, group := sqliteBank("journal", "delete"), groupBank()
+	if *copySamples == 0 {
+		tryBanks(t, 2, journal.underHeavyLoad(), group.underHeavyLoad())
+		return
+	}
+	wal, postgres, git := composeBank(t), postgresBank(t), gitBank()
+	mariadb := unitBank("mariadb", "mariadb.service", "/var/lib/mysql", "/var/lib/mysql")
+	slapd := unitBank("slapd", "slapd.service", "/var/lib/ldap", "/var/lib/ldap")
+	t.Run("postgresql,journal", func(t *testing.T) {
+		tryBanks(t, *copySamples, postgres.underHeavyLoad(), journal.underHeavyLoad(), slapd, wal)
+	})
+	t.Run("mariadb,wal", func(t *testing.T) {
+		tryBanks(t, *copySamples, mariadb.underHeavyLoad(), wal.underHeavyLoad(), git, journal)
+	})
+	t.Run("slapd,git", func(t *testing.T) {
+		tryBanks(t, *copySamples, slapd.underHeavyLoad(), git.underHeavyLoad(), postgres, mariadb)
+	})
+	t.Run("group", func(t *testing.T) { tryBanks(t, max(*copySamples/3, 2), group.underHeavyLoad()) })
+}
+
+// tryBanks opens the copies of databases that commit side by side. Then it cuts the power of their owner.
+func tryBanks(t *testing.T, samples int, banks ...bank) {
 	c := bootCluster(t, "")
 	disks := c.ownDisks(t, "6G")
-	banks, loads, samples := []bank{sqliteBank("journal", "delete"), groupBank()}, []string{"heavy"}, 2
-	if *copySamples > 0 {
-		c.addSysVUnit(t, "slapd.service")
-		banks = append(banks, composeBank(t), postgresBank(t), gitBank(),
-			unitBank("mariadb", "mariadb.service", "/var/lib/mysql", "/var/lib/mysql"),
-			unitBank("slapd", "slapd.service", "/var/lib/ldap", "/var/lib/ldap"))
-		loads, samples = []string{"light", "heavy"}, *copySamples
+	for _, m := range c.all { // otherwise all machines wait for the flushes of one real disk, and a heavy load is weak
+		m.asRoot(t, "mount -o remount,nobarrier /srv")
 	}
 	c.startBanks(t, banks...)
 	acknowledged := map[string]*commits{}
@@ -42,34 +66,74 @@ func TestCopiesOfDatabases(t *testing.T) {
 		var running sync.WaitGroup
 		for _, b := range banks { // t.Parallel would obey -parallel
 			running.Go(func() {
-				t.Run(step+"/"+b.name(), func(t *testing.T) { do(t, b, acknowledged[b.name()]) })
+				t.Run(step+"/"+b.name()+"/"+b.load(), func(t *testing.T) { do(t, b, acknowledged[b.name()]) })
 			})
 		}
 		running.Wait()
 	}
 
-	for _, load := range loads {
-		c.a.asRoot(t, "touch "+bankNotes+load)
-		before := c.a.pauses(t)
-		sideBySide(load, func(t *testing.T, b bank, acknowledged *commits) { c.openCopies(t, b, acknowledged, samples) })
-		t.Logf("the pauses under a %s load:%s", load, describePauses(before, c.a.pauses(t)))
-	}
+	before := c.a.pauses(t)
+	sideBySide("copies", func(t *testing.T, b bank, acknowledged *commits) { c.openCopies(t, b, acknowledged, samples) })
+	t.Logf("the pauses, at the load average %s:%s", loadAverage(t), describePauses(before, c.a.pauses(t)))
 
 	c.a.checkJournal(t)
-	c.a.shutDown(t, "/srv", disks[c.a], func() { cutA(t, c) })
+	cut := c.powerOffA(t, disks[c.a])
+	sideBySide("failover", func(t *testing.T, b bank, acknowledged *commits) { c.awaitFailover(t, b, acknowledged, cut) })
+}
+
+// TestCopiesLoseFewCommits cuts the power under a database of 30 MB, each time in a later part of the interval.
+func TestCopiesLoseFewCommits(t *testing.T) {
+	if *copySamples == 0 {
+		t.Skip("SKIPPED: needs a quiet machine: make copies")
+	}
+	for _, phase := range []time.Duration{1000, 3000, 4000, 4500, 4900} {
+		phase *= time.Millisecond
+		t.Run(phase.String(), func(t *testing.T) {
+			c := bootCluster(t, "")
+			disks := c.ownDisks(t, "2G")
+			b := sqliteBank("large", "wal").underHeavyLoad()
+			c.startBanks(t, b)
+			acknowledged := b.commitsOn(t, c.a)
+			began := time.Now()
+			wait.For(t, "b has a copy from under the load", func() bool {
+				stamp, ok := b.stampOn(c.b)
+				return ok && stamp.Time.UTC().After(began)
+			})
+			time.Sleep(phase)
+			cut := c.powerOffA(t, disks[c.a])
+			t.Logf("%.0f commits a second, at the load average %s", acknowledged.rateSince(t, began), loadAverage(t))
+			if lost := c.awaitFailover(t, b, acknowledged, cut); lost > lossMax {
+				t.Errorf("the power loss has cost %v of commits, want at most %v", lost, lossMax)
+			}
+		})
+	}
+}
+
+// powerOffA returns the time at which a is off.
+func (c *cluster) powerOffA(t *testing.T, disk loop) time.Time {
+	c.a.shutDown(t, "/srv", disk, func() { cutA(t, c) })
 	c.a.signal(t, syscall.SIGKILL)
-	cut := time.Now()
-	sideBySide("failover", func(t *testing.T, b bank, acknowledged *commits) {
-		first := c.firstCommitOnStandby(t, b)
-		lost, span := acknowledged.after(t, first.n-1), time.Duration(0)
-		if len(lost) > 0 {
-			span = cut.Sub(lost[0].at)
-		}
-		if first.n <= acknowledged.all(t)[0].n {
-			promise.Broken(t, "%s has begun again with commit %d", b.name(), first.n)
-		}
-		t.Logf("commits again after %v; has lost %d commits of the last %v", rounded(first.at.Sub(cut)), len(lost), rounded(span))
-	})
+	return time.Now()
+}
+
+// awaitFailover returns the time from the first to the last commit that is lost.
+func (c *cluster) awaitFailover(t *testing.T, b bank, acknowledged *commits, cut time.Time) (span time.Duration) {
+	first := c.firstCommitOnStandby(t, b)
+	lost := acknowledged.after(t, first.n-1)
+	if len(lost) > 0 {
+		span = lost[len(lost)-1].at.Sub(lost[0].at)
+	}
+	if first.n <= acknowledged.all(t)[0].n {
+		promise.Broken(t, "%s has begun again with commit %d", b.name(), first.n)
+	}
+	t.Logf("commits again after %v; has lost %d commits of %v", rounded(first.at.Sub(cut)), len(lost), rounded(span))
+	return span
+}
+
+func loadAverage(t *testing.T) string {
+	text, err := os.ReadFile("/proc/loadavg")
+	rig.Check(t, err)
+	return strings.Fields(string(text))[0]
 }
 
 func rounded(d time.Duration) time.Duration { return d.Round(time.Millisecond) }
@@ -131,7 +195,7 @@ func (c *cluster) openCopies(t *testing.T, b bank, acknowledged *commits, sample
 		longest = max(longest, next.at.Sub(since[i].at))
 	}
 	t.Logf("%d good and %d bad copies, of which %d are no instants; %.0f commits a second, at most %v apart",
-		samples-bad, bad, blurred, float64(len(since))/time.Since(began).Seconds(), rounded(longest))
+		samples-bad, bad, blurred, acknowledged.rateSince(t, began), rounded(longest))
 }
 
 // isSound also wants each commit in the sample that was acknowledged before the time of its stamp.
@@ -170,10 +234,10 @@ func TestCopiesBesideAnOutsider(t *testing.T) {
 	const file = "/srv/shop/visits"
 	c := bootCluster(t, "")
 	c.ownDisks(t, "2G")
-	b := sqliteBank("shop", "wal")
+	b := sqliteBank("shop", "wal").underHeavyLoad()
 	c.startBanks(t, b)
 	acknowledged := b.commitsOn(t, c.a)
-	c.a.asRoot(t, "touch "+bankNotes+"heavy; systemd-run --unit=outsider --nice=-10 sh -c 'i=0; while :; do i=$((i+1)); echo $i 1<>"+file+"; done'")
+	c.a.asRoot(t, "systemd-run --unit=outsider --nice=-10 sh -c 'i=0; while :; do i=$((i+1)); echo $i 1<>"+file+"; done'")
 	c.a.awaits(t, "! sudo regent status --check", file)
 
 	// A pause still succeeds if the outsider gets no processor during it.

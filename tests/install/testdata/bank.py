@@ -1,7 +1,7 @@
 # Usage: bank.py run|audit KIND NAME
 # A bank in one of several databases. Its commits have the numbers 1, 2, 3 and so on.
 # "audit" prints the number of the last commit, and fails if the data is damaged or breaks the invariant.
-# "run" audits, and then commits: ten times a second, or without a rest while /var/bank/heavy exists.
+# "run" audits, and then commits: ten times a second, or without a rest while /var/bank/NAME.heavy exists.
 # It notes the number and the time of each acknowledged commit in /var/bank/NAME.
 import os
 import pwd
@@ -67,6 +67,8 @@ class SQLite(SQL):
     find_table = "select 1 from sqlite_master where name = 'commits'"
 
     def __init__(self, name, journal):
+        if name == "large":  # 30 MB
+            self.accounts = 30000
         self.cursor = sqlite3.connect(f"/srv/{name}/bank.db", isolation_level=None).cursor()
         expect("the journal", self.query("pragma journal_mode = " + journal), [(journal,)])
 
@@ -252,7 +254,7 @@ def run(kind, name):
         n += 1
         bank.commit(n)
         notes.write(f"{n} {time.time_ns()}\n")
-        if not os.path.exists("/var/bank/heavy"):
+        if not os.path.exists(f"/var/bank/{name}.heavy"):
             time.sleep(0.1)
 
 

@@ -251,9 +251,11 @@ bench-units: package ## only the tables about units and the package; needs root,
 
 # Needs what "make installation" needs, and 10 GB on the disk. To try one size: make bench-copies FILES=20000 UNITFLAGS=
 FILES ?= 20000,200000
+# SCALES=1,10 adds a file of 10 GB and a million files. That needs 40 GB.
+SCALES ?= 1
 bench-copies: ARCHS = $(shell go env GOARCH)
 bench-copies: package ## only the table about copy_every; needs root, and takes about ten minutes
-	go test ./tests/install -run '^TestBenchCopies' -v -count=1 -timeout 60m -install -files=$(FILES) $(UNITFLAGS)
+	go test ./tests/install -run '^TestBenchCopies' -v -count=1 -timeout 60m -install -files=$(FILES) -scales=$(SCALES) $(UNITFLAGS)
 
 bench-run: ## only the tables about regent run; takes three minutes
 	$(MAKE) bench BENCHFLAGS='-run ^TestRun'

@@ -73,8 +73,18 @@ func (r Record) isIn(self node.Name, f Found, later Stamp) bool {
 	case s.Node == self: // the app has written after its last stamp
 		return false
 	}
-	isSameInstant := base.Instant && s.Instant && s.Took == 0 && base.Start == s.Start && base.Time == s.Time // the standbys share it
-	return isSameInstant || base.Final >= s.Start || IsNewer(Version{base.Start, base.Age}, Version{s.Start, s.Age + s.Took})
+	if isSameInstant(base, s) || base.Final >= s.Start {
+		return true
+	}
+	return IsNewer(Version{base.Start, base.Age}, Version{s.Start, s.Age + s.Took})
+}
+
+// isSameInstant reports whether two standbys have shared an instant.
+func isSameInstant(base Stamp, s Stamp) bool {
+	if !base.Instant || !s.Instant || s.Took != 0 {
+		return false
+	}
+	return base.Start == s.Start && base.Time == s.Time
 }
 
 // Version orders the copies of the same data.

@@ -59,11 +59,21 @@ type hold struct {
 func (c *Copier) configure(d Data) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.data = d
 	if d.Every == 0 && c.attempt != nil {
 		c.attempt.cancel()
 	}
+	if d.Every == 0 && c.data.Every > 0 {
+		go c.dropSpares()
+	}
+	c.data = d
 	setBandwidth(c.limiter, d.Bandwidth)
+}
+
+func (c *Copier) dropSpares() {
+	life := c.node.life
+	if err := c.inTurn(life, func() error { return c.keeper.DropSpares(life) }); err != nil && life.Err() == nil {
+		c.log.Warn("the node can't remove the work files of the copies", "cause", err)
+	}
 }
 
 func (c *Copier) present() Data {

@@ -28,6 +28,7 @@ type change struct {
 	Inside  bool   `json:"inside"` // the work directory is in the target
 	Stamped bool   `json:"stamped"`
 	TopTime int64  `json:"top_time"`
+	IsLast  bool   `json:"-"` // the app waits for this copy
 }
 
 func (j journal) nextStamp() string { return j.StampName + ".next" }

@@ -26,7 +26,7 @@ func (p *pair) ask(args ...string) error {
 	cmd := clientCommand(into)
 	cmd.Args = append(cmd.Args[:len(cmd.Args)-2], args...)
 	f := fetch{site: &site{work: into}, talk: &talk{ctx: ctx, conn: near}, meter: &meter{targets: 1}, question: question{Sources: 1}}
-	return f.runClient(cmd, false)
+	return f.runClient(cmd, route{})
 }
 
 func TestAPeerOnlyReadsAndOnlyTheData(t *testing.T) {

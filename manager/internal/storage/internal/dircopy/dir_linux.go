@@ -327,3 +327,12 @@ func (t *tree) stat(path string) (version, error) {
 	}
 	return d.stat(name)
 }
+
+func (t *tree) remove(path string) error {
+	d, name, err := t.parent(path)
+	if err != nil {
+		return err
+	}
+	d.allowWrites()
+	return d.unlink(name)
+}

@@ -58,5 +58,6 @@ func (*Keeper) Tidy(context.Context) error                                      
 func (*Keeper) NoteLeftOut(Source) error                                        { return nil }
 func (*Keeper) Recover() error                                                  { return nil }
 func (*Keeper) Settle(context.Context) error                                    { return nil }
+func (*Keeper) DropSpares(context.Context) error                                { return nil }
 func (*Keeper) Aside() []string                                                 { return nil }
 func (*Fetched) Commit(string, [][]byte) error                                  { return Check() }

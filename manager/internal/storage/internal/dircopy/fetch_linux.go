@@ -51,6 +51,7 @@ func (k *Keeper) Fetch(ctx context.Context, conn io.ReadWriter, r Request) (*Fet
 	result := &Fetched{keeper: k}
 	err := orFull(k.alone(watched, func() error { return k.fetchAll(t, r, m, result) }))
 	if errors.Is(err, ErrFull) {
+		lastFull.Store(new(time.Now()))
 		_ = k.alone(ctx, func() error { return k.tidy(ctx, false) }) // Tidy tries again, and reports
 	}
 	if err != nil {
@@ -113,7 +114,7 @@ func (k *Keeper) fetchAll(t *talk, r Request, m *meter, result *Fetched) error {
 			site: s, talk: t, meter: m, files: scanner{advance: t.advance},
 			question: question{Source: i, Sources: len(r.Targets), Last: r.Last},
 			unique:   target.Unique, ownStamp: target.OwnStamp, until: target.Until, numericIDs: r.NumericIDs,
-			change: change{Path: target.Path}, except: r.Except, shelters: map[string]bool{},
+			change: change{Path: target.Path, IsLast: r.Last}, except: r.Except, shelters: map[string]bool{},
 			isInstant: r.Wish != nil && result.Blur == "", onlyInstant: r.OnlyInstant,
 		}
 		err = f.run(appdata.FilePrefix + string(k.app))
@@ -171,18 +172,21 @@ type fetch struct {
 	except           appdata.Except
 	shelters         map[string]bool // the directories of the target that have a left-out file below them
 
+	lastList *recollection
+
 	isInstant   bool // the list is that of an instant, and no file has differed from it so far
 	onlyInstant bool
 	blur        string // see Fetched
 	differs     string // a file that has not arrived as it was listed
 
-	stirred  bool           // the last listing may lack a renamed file
-	links    map[int64]step // by the holder's inode: all names of a file must be in one run of rsync
-	lent     map[int64]bool // the inodes with several names that are in the basis
-	vanished map[look]bool  // the files that the last pass has not got
-	skipped  entry          // a file that rsync has not delivered, although the next listing has it unchanged
-	skips    int            // how often in a row
-	written  unsynced       // in the stage
+	stirred  bool            // the last listing may lack a renamed file
+	links    map[int64]step  // by the holder's inode: all names of a file must be in one run of rsync
+	lent     map[int64]bool  // the inodes with several names that are in the basis
+	blanks   map[string]bool // the paths whose spares this pass has put into the stage
+	vanished map[look]bool   // the files that the last pass has not got
+	skipped  entry           // a file that rsync has not delivered, although the next listing has it unchanged
+	skips    int             // how often in a row
+	written  unsynced        // in the stage
 
 	families families // only if the target is unique
 	change   change
@@ -191,6 +195,7 @@ type fetch struct {
 
 func (f *fetch) run(stampName string) error {
 	f.links, f.lent = map[int64]step{}, map[int64]bool{}
+	f.record.dropDamagedBase()
 	if disk.Missing(string(f.record)) {
 		if err := f.recordOwnFiles(stampName); err != nil {
 			return err
@@ -205,6 +210,7 @@ func (f *fetch) run(stampName string) error {
 			return err
 		}
 	}
+	f.lastList = recollect(f.record.each, f.talk.advance)
 	for pass, plan := 1, f.firstPlan; ; pass, plan = pass+1, f.widerPlan {
 		if err := f.makePlan(plan); err != nil {
 			return err

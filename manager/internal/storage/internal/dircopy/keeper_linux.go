@@ -31,6 +31,7 @@ type Keeper struct {
 
 	fetched   *Fetched // what Commit may still use
 	committed []change // since the last Tidy
+	behind    []behind // the same
 	clean     bool     // there is nothing to tidy
 
 	patience  time.Duration
@@ -101,7 +102,21 @@ func (k *Keeper) Tidy(ctx context.Context) error {
 		if err := k.recover(); err != nil {
 			return err
 		}
-		return k.tidy(ctx, true)
+		if err := k.tidy(ctx, true); err != nil {
+			return err
+		}
+		k.catchUp(ctx)
+		return nil
+	})
+}
+
+// DropSpares frees the room that only further copies would use.
+func (k *Keeper) DropSpares(ctx context.Context) error {
+	return k.alone(ctx, func() error {
+		if err := k.recover(); err != nil {
+			return err
+		}
+		return k.tidy(ctx, false)
 	})
 }
 
@@ -152,6 +167,10 @@ func (k *Keeper) tidyTarget(ctx context.Context, path string, keepSpares bool) e
 		return nil // it may be a target no more; otherwise Fetch says what is wrong
 	}
 	defer s.close()
+	var done change
+	if i := slices.IndexFunc(k.committed, func(c change) bool { return c.Path == path }); i >= 0 {
+		done = k.committed[i]
+	}
 	for _, inside := range []bool{false, true} {
 		err := s.findWork(inside, false)
 		if isGone(err) || errors.Is(err, os.ErrPermission) {
@@ -160,16 +179,56 @@ func (k *Keeper) tidyTarget(ctx context.Context, path string, keepSpares bool) e
 		if err != nil {
 			return err
 		}
-		if err := s.clearWork(ctx, keepSpares && k.committed == nil); err != nil {
+		if !keepSpares || unlessGone(k.sortSpares(ctx, s, done)) != nil && ctx.Err() == nil {
+			if err := s.work.removeAll(ctx, spareName); err != nil {
+				return err
+			}
+		}
+		if err := s.clearWork(ctx); err != nil {
 			return err
 		}
 	}
-	for _, c := range k.committed {
-		if c.Path == path && c.Files {
-			return s.completeRecord(ctx, c)
+	if !done.Files {
+		return nil
+	}
+	if err := s.completeRecord(ctx, done); err != nil {
+		return err
+	}
+	return s.record.rebase()
+}
+
+// sortSpares keeps what may save the next copy work. After an error, no spare may stay.
+func (k *Keeper) sortSpares(ctx context.Context, s *site, done change) error {
+	if k.committed == nil {
+		if err := s.work.removeAll(ctx, basisName); err != nil { // a file that is linked from there would not be saved
+			return err
+		}
+		return s.saveFetched(ctx)
+	}
+	if done.Path == "" || !s.hasRoomForSpares() {
+		return errNoSpare
+	}
+	if done.Files && done.Inside == s.inside {
+		paths, err := s.saveReplaced(ctx)
+		if err != nil {
+			return err
+		}
+		if len(paths) > 0 && !done.IsLast { // a start would have to wait for that
+			k.behind = append(k.behind, behind{done, paths})
 		}
 	}
-	return nil
+	return s.pruneSpares(ctx)
+}
+
+// catchUp ignores errors. A spare that stays behind costs only traffic.
+func (k *Keeper) catchUp(ctx context.Context) {
+	for _, b := range k.behind {
+		if s, err := k.openSite(b.Path, nil); err == nil {
+			_ = s.catchUp(ctx, b)
+			s.close()
+		}
+	}
+	k.behind = nil
 }
 
 // completeRecord notes the ctimes that the commit and the tidying have caused. Otherwise the next copy compares these files.

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"io"
 	"iter"
-	"os"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -51,9 +50,13 @@ func isBelow(path, dir string) bool {
 // numbers is an entry without its path. A list stores only how they differ from those of the entry before.
 type numbers [30]int64
 
+func (v *version) numbers() [9]int64 {
+	return [9]int64{v.inode, v.size, v.allocated, v.mtime, v.ctime, v.sum, v.mode, v.owner, v.traits}
+}
+
 func (e *entry) numbers() (n numbers) {
 	for i, v := range [...]*version{&e.theirs, &e.ours, &e.staged} {
-		*(*[9]int64)(n[9*i:]) = [9]int64{v.inode, v.size, v.allocated, v.mtime, v.ctime, v.sum, v.mode, v.owner, v.traits}
+		*(*[9]int64)(n[9*i:]) = v.numbers()
 	}
 	n[27], n[28], n[29] = int64(e.step), int64(e.origin), int64(e.engine)
 	return n
@@ -157,53 +160,6 @@ func decode(from io.Reader) producer {
 			}
 		}
 	}
-}
-
-// listFile is the path of a list in the keeper's own directory.
-type listFile string
-
-func (l listFile) each(visit func(entry) error) error {
-	f, err := os.Open(string(l))
-	if err != nil {
-		return err
-	}
-	defer release(f)
-	return decode(f)(visit)
-}
-
-// write replaces the list. produce may read the old one.
-func (l listFile) write(durable bool, produce producer) error {
-	f, err := os.OpenFile(string(l)+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	defer release(f)
-	err = encode(f, produce)
-	if err == nil && durable {
-		err = f.Sync()
-	}
-	if err != nil {
-		_ = os.Remove(f.Name())
-		return err
-	}
-	if !durable {
-		_ = os.Remove(string(l)) // ext4 writes a file to the disk when it replaces another
-	}
-	return os.Rename(f.Name(), string(l))
-}
-
-// update replaces each entry.
-func (l listFile) update(durable bool, change func(*entry) error) error {
-	return l.write(durable, func(add func(entry) error) error {
-		var current entry // one allocation for all
-		return l.each(func(e entry) error {
-			current = e
-			if err := change(&current); err != nil {
-				return err
-			}
-			return add(current)
-		})
-	})
 }
 
 // reader lets several lists be read side by side. Call stop.

@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -35,6 +36,7 @@ type pair struct {
 	sources              []Source
 	request              Request
 	received             int64 // from rsync, in the last fetch
+	talked               int64 // all bytes from the holder, in the last fetch
 	onBytes              func(received int64, cut func())
 	onFrame              func(frameKind) // before the standby sends it
 }
@@ -83,7 +85,14 @@ func (p *pair) random(name string, size int) {
 
 type tappedConn struct {
 	net.Conn
-	tap func(frameKind)
+	tap   func(frameKind)
+	count *atomic.Int64
+}
+
+func (c tappedConn) Read(buffer []byte) (int, error) {
+	n, err := c.Conn.Read(buffer)
+	c.count.Add(int64(n))
+	return n, err
 }
 
 func (c tappedConn) Write(frame []byte) (int, error) {
@@ -125,7 +134,9 @@ func (p *pair) fetch() (*Fetched, error) {
 			p.onBytes(bytes, func() { release(far) })
 		}
 	}
-	f, err := p.keeper.Fetch(ctx, tappedConn{near, p.onFrame}, r)
+	var talked atomic.Int64
+	f, err := p.keeper.Fetch(ctx, tappedConn{near, p.onFrame, &talked}, r)
+	p.talked = talked.Load()
 	if err == nil {
 		if rest, _ := io.ReadAll(near); string(rest) != "trailer" {
 			p.Errorf("after the talk came %q", rest)
@@ -153,7 +164,10 @@ func (p *pair) copyExactly(aside ...string) {
 	p.copy()
 	p.expect(p.target, p.describe(p.source))
 	p.expectAside(aside...)
-	p.expectNoWork()
+	const large = "-size +1023k -path '*/spare/*'"
+	if left := p.sh(`find "$B" -path '*/` + stampName + `.copy*' '(' -empty -o -type f ! '(' ` + large + ` ')' ')'`); left != "" {
+		p.Errorf("left behind, and no spare: %s", left)
+	}
 }
 
 func (p *pair) expectNoWork() {

@@ -67,14 +67,16 @@ func (f *fetch) recordOwnFiles(stampName string) error {
 
 // makePlan asks the holder for its list, and writes the plan that follows from it.
 func (f *fetch) makePlan(plan func(listing producer, add func(entry) error) error) error {
-	if err := sendJSON(f.talk, listFrame, f.questionAbout(f.isInstant)); err != nil {
+	q := f.questionAbout(f.isInstant)
+	q.known = f.lastList.known
+	if err := sendJSON(f.talk, listFrame, q); err != nil {
 		return err
 	}
 	answer := &stream{talk: f.talk}
 	clear(f.links)
 	var removedDirs []string // one that is a shelter stays, but only the whole walk shows that
 	err := f.plan.write(false, func(add func(entry) error) error {
-		return plan(checked(decode(answer)), func(e entry) error {
+		return plan(checked(f.lastList.restore(decode(answer))), func(e entry) error {
 			if e.step == compare && f.target.hasCapability(e.path) {
 				e.step = transfer
 			}

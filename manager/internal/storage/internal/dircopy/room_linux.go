@@ -81,7 +81,7 @@ func orFull(err error) error {
 }
 
 // guardDisk returns when rsync has ended, or must end. It pauses rsync while the disk is behind.
-func guardDisk(ctx context.Context, d dir, p *process) (err error) {
+func guardDisk(ctx context.Context, d dir, p *process, inPlace bool) (err error) {
 	ticker := time.NewTicker(3 * time.Millisecond) // rsync writes less than a portion in that time
 	defer ticker.Stop()
 	var syncing chan error
@@ -94,6 +94,7 @@ func guardDisk(ctx context.Context, d dir, p *process) (err error) {
 	first := roomOf(d)
 	free, began, hasPaused := first.free, time.Now(), false
 	var disk pace.Disk
+	var written int64
 	for {
 		select {
 		case <-ctx.Done():
@@ -109,7 +110,13 @@ func guardDisk(ctx context.Context, d dir, p *process) (err error) {
 		case <-ticker.C:
 		}
 		now := roomOf(d).free
-		disk.Wrote(max(free.bytes-now.bytes, 0))
+		wrote := max(free.bytes-now.bytes, 0)
+		if inPlace { // such a write takes no room
+			total := p.written()
+			wrote = max(wrote, total-written)
+			written = total
+		}
+		disk.Wrote(wrote)
 		free = now
 		if err := first.admit(first.usedUntil(free)); err != nil {
 			return err

@@ -100,7 +100,7 @@ func daemonEnvironment() []string {
 
 // clientCommand fetches into a directory. Its "remote shell" joins it to descriptor 3.
 func clientCommand(into dir, options ...string) *exec.Cmd {
-	cmd := exec.Command("rsync", "-dlptgoDHAXS", "--inplace", "--modify-window=-1",
+	cmd := exec.Command("rsync", "-dlptgoDHAX", "--inplace", "--modify-window=-1",
 		"--blocking-io", "--rsh=sh -c 'exec 5<&0; cat <&5 >&3 & exec cat <&3'")
 	if os.Geteuid() == 0 { // otherwise rsync takes only the attributes of users
 		// The first such filter replaces rsync's own rule, which leaves the ACLs to -A.

@@ -1,6 +1,7 @@
 package dircopy
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -128,9 +129,9 @@ func (s Source) answer(t *talk, kind frameKind, q question, taken *instant, came
 	isInstant := q.Instant && !s.TopOnly
 	switch {
 	case kind == listFrame && isInstant:
-		return s.sendListing(t, root, taken.lists[s.Path])
+		return s.sendListing(t, root, q.known, taken.lists[s.Path])
 	case kind == listFrame:
-		return s.sendList(t, root, last, summary{TopTime: info.ModTime().UnixNano()})
+		return s.sendList(t, root, q, summary{TopTime: info.ModTime().UnixNano()})
 	case kind == rsyncFrame && isInstant:
 		return s.sendShadow(t, taken.shadows.of[s.Path])
 	case kind == rsyncFrame:
@@ -141,11 +142,11 @@ func (s Source) answer(t *talk, kind frameKind, q question, taken *instant, came
 	return errBadFrame
 }
 
-func (s Source) sendListing(t *talk, root dir, list *listing) error {
+func (s Source) sendListing(t *talk, root dir, k known, list *listing) error {
 	if v, err := root.stat(""); err != nil || v.inode != list.inode {
 		return about(s.Path, errors.New("another directory has taken its place"))
 	}
-	if _, err := (&stream{talk: t}).Write(list.entries); err != nil {
+	if err := encode(&stream{talk: t}, k.shorten(decode(bytes.NewReader(list.entries)))); err != nil {
 		return err
 	}
 	if err := t.send(endFrame, nil); err != nil {
@@ -186,8 +187,8 @@ func (s Source) check(t *talk, root dir, camera *Camera) error {
 	return sendJSON(t, summaryFrame, result)
 }
 
-func (s Source) sendList(t *talk, root dir, last bool, result summary) error {
-	err := encode(&stream{talk: t}, func(add func(entry) error) error {
+func (s Source) sendList(t *talk, root dir, q question, result summary) error {
+	list := func(add func(entry) error) error {
 		v, err := topVersion(root)
 		if err != nil {
 			return err
@@ -196,10 +197,10 @@ func (s Source) sendList(t *talk, root dir, last bool, result summary) error {
 		if err := add(entry{path: top, theirs: v}); err != nil || s.TopOnly {
 			return err
 		}
-		result.Stirred, err = s.listFiles(t, root, last, add)
+		result.Stirred, err = s.listFiles(t, root, q.Last, add)
 		return err
-	})
-	if err != nil {
+	}
+	if err := encode(&stream{talk: t}, q.shorten(list)); err != nil {
 		return err
 	}
 	if err := t.send(endFrame, nil); err != nil {

@@ -20,17 +20,12 @@ const (
 	stageName = "stage" // what rsync has fetched
 	twinName  = "top"   // an empty directory with the attributes of the top directory
 	basisName = "basis" // links to the old files that rsync may read; it has no symbolic link that could lead outside
-	spareName = "spare" // files from copies that were cut short; see sparePath
+	spareName = "spare" // older versions of files; see sparePath
 )
 
 func digest(text string) string {
 	sum := sha256.Sum256([]byte(text))
 	return hex.EncodeToString(sum[:8])
-}
-
-func sparePath(path string) string {
-	name := digest(path)
-	return name[:1] + "/" + name[1:]
 }
 
 // lists are the files about one target in the keeper's directory.
@@ -169,50 +164,14 @@ func (s *site) openWork(inside, create bool) (err error) {
 	return nil
 }
 
-// clearWork empties the open work directory. Afterwards, no file in it is a link to a file of the target.
-func (s *site) clearWork(ctx context.Context, keepSpares bool) error {
-	if err := s.work.removeAll(ctx, basisName); err != nil {
-		return err
-	}
-	names := []string{stageName, twinName}
-	if !keepSpares || unlessGone(s.saveSpares(ctx)) != nil {
-		names = append(names, spareName)
-	}
-	for _, name := range names {
+// clearWork empties the open work directory, but for the spares. Afterwards, no file in it is a link to a file of the target.
+func (s *site) clearWork(ctx context.Context) error {
+	for _, name := range []string{basisName, stageName, twinName} {
 		if err := s.work.removeAll(ctx, name); err != nil {
 			return err
 		}
 	}
-	_ = s.work.rmdir(spareName) // both stay if there are spare files
+	_ = s.work.rmdir(spareName) // both stay if there are spares
 	_ = s.home.rmdir(s.workName)
 	return nil
-}
-
-// saveSpares keeps what rsync has fetched. A power loss may have damaged it, so it only ever serves rsync as a basis.
-func (s *site) saveSpares(ctx context.Context) error {
-	stage, err := s.hold(s.work.sub(stageName))
-	if err != nil {
-		return err
-	}
-	root, err := s.hold(s.work.make(spareName))
-	if err != nil {
-		return err
-	}
-	spares := tree{root: root, create: true}
-	defer spares.close()
-	_, err = walk(stage, skipping(), func(f found) error {
-		if ctx.Err() != nil || !f.isRegular() || f.is(linked) {
-			return ctx.Err()
-		}
-		d, name, err := spares.parent(sparePath(f.path))
-		if err != nil {
-			return err
-		}
-		if old, err := d.stat(name); err != nil || old.size > f.size {
-			return err
-		}
-		f.in.allowWrites()
-		return f.in.move(f.name, d, name)
-	})
-	return err
 }

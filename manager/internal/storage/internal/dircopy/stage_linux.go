@@ -1,7 +1,7 @@
 package dircopy
 
-// How do files get into the stage? rsync is never asked for a file that is there already. So it never changes a file
-// that the stage shares with the target.
+// How do files get into the stage? rsync is never asked for a file that is there already, except for a spare. So it never
+// changes a file that the stage shares with the target.
 
 import (
 	"bufio"
@@ -33,10 +33,14 @@ type order struct {
 type route struct {
 	step       step
 	fromShadow bool
+	inPlace    bool // the files are spares
 }
 
 // The files in the data come first, because they may change. The shadow also has the right attributes for their directories.
-var routes = []route{{transfer, false}, {compare, false}, {transfer, true}, {compare, true}}
+var routes = []route{
+	{step: transfer}, {step: compare}, {step: transfer, inPlace: true},
+	{step: transfer, fromShadow: true}, {step: compare, fromShadow: true}, {step: transfer, fromShadow: true, inPlace: true},
+}
 
 func newOrder(work dir) (*order, error) {
 	const name = "order"
@@ -51,7 +55,7 @@ func newOrder(work dir) (*order, error) {
 
 func (o *order) add(e entry) error {
 	o.count++
-	o.holes += max(e.theirs.size-e.theirs.allocated, 0)
+	o.holes += e.theirs.holes()
 	_, err := o.paths.WriteString("./" + e.path + "\x00") // a leading # would begin a comment
 	return err
 }
@@ -107,6 +111,7 @@ func (f *fetch) writeOrders(orders map[route]*order, projects *mirror) error {
 		return err
 	}
 	var need amount
+	f.blanks = map[string]bool{}
 	counted := map[int64]bool{}
 	err = f.plan.each(func(e entry) error {
 		e.step = f.stepOf(e)
@@ -122,6 +127,14 @@ func (f *fetch) writeOrders(orders map[route]*order, projects *mirror) error {
 		}
 		if _, err := projects.follow(nearestDir); err != nil {
 			return err
+		}
+		fromShadow := e.theirs.is(shadowed) && f.isInstant
+		if allocated, isStaged := f.stageSpare(e, projects); isStaged {
+			f.blanks[e.path] = true
+			f.lendBasis(e, false) // it becomes the next spare
+			need.bytes += max(min(e.theirs.size, e.theirs.allocated)-allocated, 0)
+			f.meter.expected += e.theirs.size
+			return orders[route{transfer, fromShadow, true}].add(e)
 		}
 		if e.theirs.isRegular() {
 			e.step = f.lendBasis(e, len(spares) > 0)
@@ -139,7 +152,7 @@ func (f *fetch) writeOrders(orders map[route]*order, projects *mirror) error {
 		if err := f.talk.advance(); err != nil {
 			return err
 		}
-		return orders[route{e.step, e.theirs.is(shadowed) && f.isInstant}].add(e)
+		return orders[route{e.step, fromShadow, false}].add(e)
 	})
 	if err != nil {
 		return err
@@ -152,7 +165,7 @@ func (f *fetch) fetchTwin() error {
 	if err := unix.Fchmod(int(f.twin), beforeRsync); err != nil {
 		return err
 	}
-	return f.runClient(clientCommand(f.twin, "--exclude=*"), false)
+	return f.runClient(clientCommand(f.twin, "--exclude=*"), route{})
 }
 
 // lendBasis links an older version of a file into the basis, and returns the step that fits it.
@@ -213,7 +226,10 @@ func (f *fetch) fetchOrder(o *order, r route) error {
 	}
 	defer release(basis)
 	options := []string{method, "--files-from=-", "--from0", "--ignore-missing-args"}
-	if _, err := basis.Readdirnames(1); err == nil {
+	if !r.inPlace { // there, rsync would punch a hole for each few zeros, and so write most blocks of a database
+		options = append(options, "--sparse")
+	}
+	if _, err := basis.Readdirnames(1); err == nil && !r.inPlace {
 		options = append(options, "--link-dest="+procPath(4))
 	}
 	if o.holes > 4<<20 {
@@ -221,14 +237,14 @@ func (f *fetch) fetchOrder(o *order, r route) error {
 	}
 	cmd := clientCommand(f.stage.root, options...)
 	cmd.Stdin, cmd.ExtraFiles = o.file, []*os.File{basis}
-	return f.runClient(cmd, r.fromShadow)
+	return f.runClient(cmd, r)
 }
 
-func (f *fetch) runClient(cmd *exec.Cmd, fromShadow bool) error {
+func (f *fetch) runClient(cmd *exec.Cmd, r route) error {
 	if f.numericIDs {
 		cmd.Args = append(cmd.Args, "--numeric-ids")
 	}
-	if err := sendJSON(f.talk, rsyncFrame, f.questionAbout(fromShadow)); err != nil {
+	if err := sendJSON(f.talk, rsyncFrame, f.questionAbout(r.fromShadow)); err != nil {
 		return err
 	}
 	failed, broken := rsync{
@@ -236,7 +252,7 @@ func (f *fetch) runClient(cmd *exec.Cmd, fromShadow bool) error {
 		urgent:   f.question.Last,
 		connect:  func(socket *os.File) { cmd.ExtraFiles = append([]*os.File{socket}, cmd.ExtraFiles...) },
 		received: f.meter.add,
-		guard:    func(ctx context.Context, p *process) error { return guardDisk(ctx, f.work, p) },
+		guard:    func(ctx context.Context, p *process) error { return guardDisk(ctx, f.work, p, r.inPlace) },
 	}.run(f.talk)
 	return cmp.Or(broken, failed)
 }
@@ -256,6 +272,12 @@ func (f *fetch) noteArrival(e *entry) (err error) {
 	staged, err := f.stage.stat(e.path)
 	if err != nil {
 		return err
+	}
+	if f.blanks[e.path] && staged.mtime == blankTime(e.theirs) { // rsync has not found the file
+		if err := f.stage.remove(e.path); err != nil {
+			return err
+		}
+		staged = version{}
 	}
 	if staged.kind() != e.theirs.kind() && wanted {
 		f.differs = quote(e.path)

@@ -35,6 +35,7 @@ type question struct {
 	Sources int  `json:"sources"`
 	Last    bool `json:"last"`
 	Instant bool `json:"instant,omitempty"` // the list of the instant, or rsync on its shadow
+	known        // only for a list
 }
 
 type summary struct {

@@ -179,19 +179,10 @@ func (s *Server) RestoreMarker() (removed bool, err error) {
 	return removed, err
 }
 
-// CheckDisk creates a file in the data directory, and removes it. Otherwise an unwritable directory would
-// show only at the next election, when the vote needs a new file.
-func (s *Server) CheckDisk() error { return s.tryWrite("probe", 1) }
-
-func (s *Server) tryWrite(name string, size int) error {
-	path := filepath.Join(s.options.DataDir, name)
-	return cmp.Or(os.WriteFile(path, make([]byte, size), 0o600), os.Remove(path))
-}
-
 // SlowSync detects a slow disk by timing up to five writes with fsync. If all five exceed the limit, it
 // returns the shortest time. Otherwise it returns 0.
 func SlowSync(dir string, limit time.Duration) time.Duration {
-	f, err := os.Create(filepath.Join(dir, "probe"))
+	f, err := os.Create(filepath.Join(dir, probeFile))
 	if err != nil {
 		return 0 // CheckDisk reports this error
 	}

@@ -40,6 +40,8 @@ type Server struct {
 	lock     *os.File // locks the data directory
 	diskSeed []byte   // see readDiskSeed
 
+	probed atomic.Pointer[time.Time] // when CheckDisk last wrote; nil after a failure
+
 	cancel        context.CancelFunc // ends the background goroutines
 	background    sync.WaitGroup
 	closeOnce     sync.Once

@@ -28,7 +28,7 @@ const (
 	checkEvery  = 200 * time.Millisecond // interval between checks of this voter's copy
 	calmEvery   = time.Second            // the same while the copy is complete
 	checkAgeMax = 3 * time.Second        // after this time without a check, the copy counts as incomplete
-	diskEvery   = 2 * time.Second        // interval between test writes
+	diskEvery   = 2 * time.Second        // interval between checks of the disk
 	reviveEvery = 5 * time.Second        // interval between attempts to restart JetStream
 	lostMax     = 3                      // how many lost records a status names
 )

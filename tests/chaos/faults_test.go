@@ -92,8 +92,8 @@ func (w *network) heal() error {
 	clear(w.cuts)
 	clear(w.losses)
 	for _, wire := range w.wires {
-		wire.delay.Store(0)
-		wire.jitter.Store(0)
+		wire.Delay.Store(0)
+		wire.Jitter.Store(0)
 	}
 	return w.apply()
 }
@@ -102,8 +102,8 @@ func (w *network) heal() error {
 // to host is delayed twice.
 func (w *network) delay(each, jitter time.Duration) {
 	for _, wire := range w.wires[1:] {
-		wire.delay.Store(int64(each))
-		wire.jitter.Store(int64(jitter))
+		wire.Delay.Store(int64(each))
+		wire.Jitter.Store(int64(jitter))
 	}
 }
 

@@ -15,15 +15,17 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // network is a switch and the hosts on it.
 type network struct {
 	dir, id string
-	spawner *thread // runs in the namespaces of the test
-	hub     *host   // the switch
-	hosts   []*host // from index 1; 0 is the host of the observer
-	wires   []*wire // one per host, if the test needs to delay frames
+	spawner *thread     // runs in the namespaces of the test
+	hub     *host       // the switch
+	hosts   []*host     // from index 1; 0 is the host of the observer
+	wires   []*rig.Wire // one per host, if the test needs to delay frames
 	cuts    map[link]bool
 	losses  map[link]int
 }
@@ -184,6 +186,19 @@ func (h *host) run(input, name string, args ...string) error {
 	return nil
 }
 
+func newWire(h, hub *host, port string) (*rig.Wire, error) {
+	var near, far *os.File
+	var nearErr, farErr error
+	h.in.do(func() { near, nearErr = rig.OpenTap("eth0") })
+	hub.in.do(func() { far, farErr = rig.OpenTap(port) })
+	if err := errors.Join(nearErr, farErr); err != nil {
+		_ = near.Close() // harmless for nil
+		_ = far.Close()
+		return nil, fmt.Errorf("wire of %s: %w", h.name, err)
+	}
+	return rig.NewWire(near, far), nil
+}
+
 // plug connects a host to the switch.
 func (w *network) plug(h *host, wired bool) error {
 	port := fmt.Sprintf("p%d", h.i)
@@ -269,7 +284,7 @@ func (w *network) close() {
 		h.close()
 	}
 	for _, wire := range w.wires {
-		wire.close()
+		wire.Close()
 	}
 	if w.hub != nil {
 		w.hub.close()

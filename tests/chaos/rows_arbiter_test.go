@@ -26,7 +26,7 @@ func slowArbiter() plan {
 			if m.host.i != 3 {
 				return
 			}
-			c.net.wires[3].delay.Store(int64(50 * time.Millisecond))
+			c.net.wires[3].Delay.Store(int64(50 * time.Millisecond))
 			if err := m.host.slowDisk(100 * time.Millisecond); err != nil {
 				c.t.Skipf("SKIPPED: %v", err)
 			}
@@ -46,7 +46,7 @@ func (r *run) losesEachMainHost() {
 	back := func(i int) {
 		r.must(r.nodes[i].wait(wait.Patience))
 		r.must(r.net.heal())
-		r.net.wires[3].delay.Store(int64(50 * time.Millisecond))
+		r.net.wires[3].Delay.Store(int64(50 * time.Millisecond))
 		r.boot(i)
 		r.healed = r.nodes[i].born
 		r.rest(1)

@@ -62,7 +62,17 @@ func (l loadTest) awaitFile(t *testing.T, name string) {
 }
 
 func TestCopiesOnSlowLinks(t *testing.T) {
+	newLoadTest(t).copiesAt10Mbit(t, 25)
+}
+
+// The sender must not take the slow link's queue for the repair of lost packets.
+func TestCopiesOnSlowFarLinks(t *testing.T) {
 	l := newLoadTest(t)
+	l.moveFarAway(t, l.c)
+	l.copiesAt10Mbit(t, 12)
+}
+
+func (l loadTest) copiesAt10Mbit(t *testing.T, megabytes int) {
 	for _, queue := range []string{"5s", "5ms"} {
 		t.Run("a queue of "+queue, func(t *testing.T) {
 			limit := " root tbf rate 10mbit burst 16k latency " + queue
@@ -71,7 +81,7 @@ func TestCopiesOnSlowLinks(t *testing.T) {
 				l.hub.asRoot(t, "tc qdisc replace dev to-"+m.name+limit)
 			}
 			l.undisturbed(t, func() {
-				l.add(t, queue, 25)
+				l.add(t, queue, megabytes)
 				l.awaitFile(t, queue)
 			})
 			t.Log(l.a.asRoot(t, "tc -s qdisc show dev eth0"))

@@ -20,6 +20,9 @@ const (
 	longestAim = 350 * time.Millisecond // a sender never fills a queue beyond this round trip
 	step       = 1 << 10                // all senders grow by these bytes in a round trip, so their shares even out
 
+	// TCP needs a round trip to repeat a lost packet, and all later bytes wait for it. Losses can follow one another.
+	repairTrips = 4
+
 	// A link with a short queue drops packets before a round trip grows much. TCP then stalls for 200 ms or more, and
 	// so do the heartbeats. After such a stall, a sender adds less to a round trip for a while.
 	stall            = 200 * time.Millisecond
@@ -69,11 +72,13 @@ func (w *Window) Confirmed(bytes int, sent, now time.Duration) {
 	w.flying -= bytes
 
 	// In one round trip, the window grows or shrinks by up to a half.
-	spare := max(1-float64(trip)/float64(w.path.aim()), -1)
+	aim := w.path.aim()
 	switch {
-	case spare < 0:
-		w.extra += float64(bytes) * spare / 2
-	case used:
+	case w.path.hasQueue(now):
+		excess := min(float64(trip-aim)/float64(aim), 1)
+		w.extra -= float64(bytes) * excess / 2
+	case used && trip < aim:
+		spare := float64(aim-trip) / float64(aim-w.path.base)
 		w.extra += float64(bytes) * (spare/2 + step/float64(w.size()))
 	}
 	w.extra = min(max(w.extra, 0), Most-Least)
@@ -104,13 +109,18 @@ func (p *path) aim() time.Duration {
 
 func (p *path) usualAim() time.Duration { return min(p.base+queueing, longestAim) }
 
+// hasQueue tells a queue from lost packets. A queue makes all trips late, and a loss only those until TCP has repaired it.
+func (p *path) hasQueue(now time.Duration) bool {
+	return p.lateTrips > 0 && now-p.lateSince >= min(repairTrips*p.base, longestAim)
+}
+
 func (p *path) cycle() time.Duration { return tripsPerCycle * p.usualAim() }
 
 func (p *path) measure(trip, now time.Duration) {
 	if !p.known || trip < p.base {
 		p.known, p.base = true, trip
 	}
-	if trip >= p.base+stall {
+	if trip >= repairTrips*p.base+stall {
 		p.cautious, p.stalledAt = true, now
 	} else if now-p.stalledAt > cautiousFor {
 		p.cautious = false

@@ -2,6 +2,7 @@ package pace
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
@@ -9,6 +10,7 @@ import (
 
 const (
 	tenMbit = 1_250_000 // bytes per second
+	packet  = 1200      // bytes
 	ms      = time.Millisecond
 )
 
@@ -17,6 +19,7 @@ type link struct {
 	rate    int
 	trip    time.Duration
 	senders []*Window
+	loses   func() bool // asked for each packet; may be nil
 
 	now, freeAt time.Duration
 	messages    []message
@@ -27,6 +30,18 @@ type message struct {
 	sent, confirmed time.Duration
 }
 
+// repair returns how long TCP needs to repeat the lost packets of a message.
+func (l *link) repair(bytes int) (longest time.Duration) {
+	for ; l.loses != nil && bytes > 0; bytes -= packet {
+		var took time.Duration
+		for l.loses() {
+			took += l.trip * 5 / 4 // TCP first waits for packets that have only been overtaken
+		}
+		longest = max(longest, took)
+	}
+	return longest
+}
+
 // run returns the longest wait in the queue, and the bytes per second of all senders and of the slowest.
 func (l *link) run(d time.Duration) (longest time.Duration, all, slowest int) {
 	carried := make([]int, len(l.senders))
@@ -35,12 +50,12 @@ func (l *link) run(d time.Duration) (longest time.Duration, all, slowest int) {
 			for n := w.Piece(l.now, 0); n > 0; n = w.Piece(l.now, 0) {
 				w.Sent(n)
 				l.freeAt = max(l.freeAt, l.now) + time.Duration(n)*time.Second/time.Duration(l.rate)
-				l.messages = append(l.messages, message{i, n, l.now, l.freeAt + l.trip})
+				l.messages = append(l.messages, message{i, n, l.now, l.freeAt + l.trip + l.repair(n)})
 			}
 		}
 		longest = max(longest, l.freeAt-l.now)
 		m := l.messages[0]
-		l.messages, l.now = l.messages[1:], m.confirmed
+		l.messages, l.now = l.messages[1:], max(l.now, m.confirmed) // TCP keeps the order
 		l.senders[m.sender].Confirmed(m.bytes, m.sent, l.now)
 		carried[m.sender] += m.bytes
 		all += m.bytes
@@ -99,6 +114,24 @@ func TestQueueIsShorterForAWhileAfterAStall(t *testing.T) {
 	l.run(cautiousFor)
 	if longest, _, _ := l.run(time.Minute); longest < queueing/2 {
 		t.Errorf("long after the stall, the queue is only %v long", longest)
+	}
+}
+
+func TestLostPacketsAreNoQueue(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	l := link{rate: 10 * tenMbit, trip: 70 * ms, senders: []*Window{{}}}
+	l.loses = func() bool { return random.IntN(200) == 0 } // 1 % there and back
+	for _, d := range []time.Duration{15 * time.Second, time.Hour} {
+		if _, all, _ := l.run(d); all < 2_500_000 {
+			t.Errorf("for %v, a far link with losses carries %d B/s", d, all)
+		}
+	}
+	l.rate = tenMbit
+	if longest, _, _ := l.run(5 * time.Second); longest > 550*ms {
+		t.Errorf("when the link slows down, the queue is %v long", longest)
+	}
+	if longest, all, _ := l.run(time.Hour); longest > 250*ms || all < tenMbit*7/10 {
+		t.Errorf("on the slow link, the queue is %v long, and carries %d B/s", longest, all)
 	}
 }
 

@@ -4,6 +4,7 @@
 //   - [Start] starts a [Process], and a [Host] runs regent with files of its own.
 //   - A [Cluster] has three nodes inside the test's process.
 //   - A [Server] is a stock nats-server.
+//   - A [Wire] is a link with delay and loss.
 //
 // What the tests of single packages need too, such as wait and natstest, is in internal/testkit.
 //

@@ -1,6 +1,4 @@
-//go:build linux
-
-package chaos
+package rig
 
 import (
 	"fmt"
@@ -13,34 +11,26 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// wire carries the frames between a host and its port of the bridge, and can
-// delay them. It replaces netem, which some kernels lack.
-type wire struct {
-	ends   [2]*os.File
-	delay  atomic.Int64 // in each direction
-	jitter atomic.Int64 // maximum random extra delay; frames keep their order
+// Wire carries the frames between two network devices, and can delay and lose them.
+// It replaces netem, which some kernels lack.
+type Wire struct {
+	Delay  atomic.Int64 // in each direction
+	Jitter atomic.Int64 // maximum random extra delay; frames keep their order
+	Loss   atomic.Int64 // of a million frames, in each direction
+
+	ends [2]*os.File
 }
 
-func newWire(h, hub *host, port string) (*wire, error) {
-	w := &wire{}
-	for i, end := range []struct {
-		on   *host
-		name string
-	}{{h, "eth0"}, {hub, port}} {
-		var err error
-		end.on.in.do(func() { w.ends[i], err = openTap(end.name) })
-		if err != nil {
-			w.close()
-			return nil, fmt.Errorf("wire of %s: %w", h.name, err)
-		}
-	}
-	go w.carry(w.ends[0], w.ends[1])
-	go w.carry(w.ends[1], w.ends[0])
-	return w, nil
+// NewWire connects two devices of [OpenTap], and owns them.
+func NewWire(a, b *os.File) *Wire {
+	w := &Wire{ends: [2]*os.File{a, b}}
+	go w.carry(a, b)
+	go w.carry(b, a)
+	return w
 }
 
-// openTap makes a network device. The returned file reads and writes its frames.
-func openTap(name string) (*os.File, error) {
+// OpenTap makes a network device in the thread's network. The returned file reads and writes its frames.
+func OpenTap(name string) (*os.File, error) {
 	fd, err := unix.Open("/dev/net/tun", unix.O_RDWR|unix.O_CLOEXEC|unix.O_NONBLOCK, 0)
 	if err != nil {
 		return nil, fmt.Errorf("open /dev/net/tun: %w", err)
@@ -66,7 +56,7 @@ type frame struct {
 // dropped.
 const wireLength = 4096
 
-func (w *wire) carry(from, to *os.File) {
+func (w *Wire) carry(from, to *os.File) {
 	under := make(chan frame, wireLength)
 	go func() {
 		for f := range under {
@@ -81,8 +71,11 @@ func (w *wire) carry(from, to *os.File) {
 		if err != nil {
 			return
 		}
-		late := w.delay.Load()
-		if j := w.jitter.Load(); j > 0 {
+		if rand.Int64N(1e6) < w.Loss.Load() {
+			continue
+		}
+		late := w.Delay.Load()
+		if j := w.Jitter.Load(); j > 0 {
 			late += rand.Int64N(j)
 		}
 		select {
@@ -92,10 +85,9 @@ func (w *wire) carry(from, to *os.File) {
 	}
 }
 
-func (w *wire) close() {
+// Close removes both devices.
+func (w *Wire) Close() {
 	for _, f := range w.ends {
-		if f != nil {
-			_ = f.Close()
-		}
+		_ = f.Close()
 	}
 }

@@ -31,6 +31,7 @@ const (
 type cost struct {
 	cpu     float64 // % of a core
 	writes  float64 // GB a day
+	sent    float64 // GB a day
 	service float64 // the processes of regent.service
 	program float64 // the part of service that files back
 	charged float64 // what systemctl status shows; 0 without the memory controller of cgroup v2
@@ -66,6 +67,15 @@ func (m *machine) memory() (c cost) {
 	return c
 }
 
+// sent returns the bytes that the machine has given to the network, with the headers of the packets.
+func (m *machine) sent(t *testing.T) float64 {
+	bytes := numberAfter("/proc/"+m.process()+"/net/dev", ` *eth0:(?:\s*\d+\b){8}`) // eight columns count what it has received
+	if bytes == 0 {
+		t.Fatalf("%s has no counter for eth0", m.name)
+	}
+	return bytes
+}
+
 // keepOnDisk puts the node's data and the journal on one ext4 with the default options, as on a real machine.
 func (m *machine) keepOnDisk(t *testing.T) loop {
 	image := newImage(t, "mkfs.ext4", "-T", "default", "-E", "lazy_itable_init=0,lazy_journal_init=0")
@@ -90,21 +100,23 @@ func idleCosts(t *testing.T, n int, keys string, period time.Duration) (costs [3
 	for _, m := range c.all {
 		m.asRoot(t, "journalctl --sync; sync -f /disk") // the writes of the installation don't count
 	}
-	counters := func() (cpuSeconds, bytes [3]float64) {
+	counters := func() (cpuSeconds, bytes, sent [3]float64) {
 		for i, m := range c.all {
 			sectors, err := strconv.ParseFloat(disks[i].written(), 64)
 			rig.Check(t, err)
 			cpuSeconds[i], bytes[i] = numberAfter(m.cgroup+"/cpu.stat", "usage_usec")/1e6, 512*sectors
+			sent[i] = m.sent(t)
 		}
-		return cpuSeconds, bytes
+		return cpuSeconds, bytes, sent
 	}
-	cpuBefore, bytesBefore := counters()
+	cpuBefore, bytesBefore, sentBefore := counters()
 	time.Sleep(period)
-	cpu, bytes := counters()
+	cpu, bytes, sent := counters()
 	for i, m := range c.all {
 		costs[i] = m.memory()
 		costs[i].cpu = 100 * (cpu[i] - cpuBefore[i]) / period.Seconds()
 		costs[i].writes = (bytes[i] - bytesBefore[i]) / 1e9 * 24 / period.Hours()
+		costs[i].sent = (sent[i] - sentBefore[i]) / 1e9 * 24 / period.Hours()
 		t.Logf("%s: %+.4v", m.name, costs[i])
 	}
 	c.awaitCalm(t)
@@ -139,6 +151,7 @@ func TestBenchIdle(t *testing.T) {
 		rows := [][]string{
 			costRow("CPU of the machine, % of a core", func(i int) float64 { return one[i].cpu }),
 			costRow("written to the device, GB a day", func(i int) float64 { return one[i].writes }),
+			costRow("sent to the network, GB a day", func(i int) float64 { return one[i].sent }),
 			costRow("memory of the processes of `regent.service`, MB", func(i int) float64 { return one[i].service }),
 			costRow("of which mapped files, mostly the program, MB", func(i int) float64 { return one[i].program }),
 		}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	mathrand "math/rand/v2"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -14,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/regent/regent/internal/disk"
+	"github.com/regent/regent/internal/testkit/scope"
 )
 
 // scribble changes some blocks of a file of the source.
@@ -85,6 +87,7 @@ func TestALargeFileIsChangedInItsSpare(t *testing.T) {
 			}
 			for _, script := range []string{
 				`true`,
+				`head -c 8K /dev/zero >>d/big`,
 				`head -c 500K /dev/urandom >>d/big`,
 				`head -c 500K /dev/urandom >>d/big; chmod 400 d/big; chmod 555 d`,
 				`chmod 640 d/big; truncate -s 8000001 d/big`,
@@ -201,7 +204,7 @@ func TestSparesGo(t *testing.T) {
 		"removed":   func(p *pair) { p.sh(`rm d/big`) },
 		"small":     func(p *pair) { p.sh(`echo >d/big`) },
 		"rewritten": func(p *pair) { p.sh(randomBig) },
-		"quiet":     func(p *pair) { p.sh(`touch -d '2 days ago' "` + p.spares()[0] + `"`) },
+		"quiet":     func(p *pair) { p.keeper.spareLife = tick },
 		"no room":   func(*pair) { lastFull.Store(new(time.Now())) },
 		"start":     func(p *pair) { p.must(p.keeper.Settle(p.Context())); p.expectNoWork() },
 		"no copies": func(p *pair) { p.must(p.keeper.DropSpares(p.Context())); p.expectNoWork() },
@@ -217,6 +220,50 @@ func TestSparesGo(t *testing.T) {
 			p.expectNoWork()
 		})
 	}
+}
+
+func TestSparesYieldToALastCopy(t *testing.T) {
+	withOwnMounts(t, func(p *pair) {
+		p.sh(`mount -t tmpfs -o size=30M tmpfs "$T"; mkdir d; ` + randomBig)
+		p.copy()
+		p.scribble("d/big", 1)
+		p.copy()
+		p.sh(`ls "$T"/.regent-*/spare/*/*; head -c 13M /dev/urandom >new`)
+		p.request.Last = true
+		p.copyExactly()
+	})
+}
+
+func TestAWriteThatTheDiskHasLostIsRepeated(t *testing.T) {
+	scope.Slow(t)
+	withOwnMounts(t, func(p *pair) {
+		if _, err := exec.LookPath("mkfs.ext4"); err != nil || disk.Missing("/dev/loop-control") {
+			t.Skip("needs mkfs.ext4 and loop devices")
+		}
+		p.sh(`mkdir d; cd "$B"; truncate -s 90M image; mkfs.ext4 -q -b 4096 -N 128 -O ^has_journal -e continue -E lazy_itable_init=0 image
+			mount -o loop image b; mkdir "$T"`)
+		resize := func(size string) {
+			p.sh(`sync -f "$B/b" || true; truncate -s ` + size + ` "$B/image"; losetup -c $(findmnt -no SOURCE "$B/b")`)
+		}
+		p.copy()
+		p.sh(`head -c 4M /dev/urandom >d/big`)
+		resize("1M") // each write beyond that fails
+		if _, err := p.fetch(); err == nil {
+			t.Fatal("the copy has not failed")
+		}
+		resize("90M")
+		for try := 1; ; try++ { // the kernel may report the error once more
+			p.must(p.keeper.Tidy(t.Context()))
+			p.sh(`echo more >>d/big`)
+			f, err := p.fetch()
+			if err == nil || try == 3 {
+				p.must(err)
+				p.must(p.commit(f, "stamp"))
+				break
+			}
+		}
+		p.sh(`cd "$B"; umount b; mount -o loop image b; cmp "$S/d/big" "$T/d/big"`)
+	})
 }
 
 // fillQuietly makes files with long names.

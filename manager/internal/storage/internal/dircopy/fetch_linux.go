@@ -11,6 +11,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/disk"
 	"github.com/regent/regent/internal/policy/appdata"
@@ -52,6 +54,8 @@ func (k *Keeper) Fetch(ctx context.Context, conn io.ReadWriter, r Request) (*Fet
 	err := orFull(k.alone(watched, func() error { return k.fetchAll(t, r, m, result) }))
 	if errors.Is(err, ErrFull) {
 		lastFull.Store(new(time.Now()))
+	}
+	if errors.Is(err, ErrFull) || errors.Is(err, unix.EIO) { // after a failed write, the cache has what the disk lacks
 		_ = k.alone(ctx, func() error { return k.tidy(ctx, false) }) // Tidy tries again, and reports
 	}
 	if err != nil {

@@ -35,12 +35,16 @@ type Keeper struct {
 	clean     bool     // there is nothing to tidy
 
 	patience  time.Duration
+	spareLife time.Duration
 	interrupt func() error // lets a test end a commit between any two steps
 }
 
 // NewKeeper does no I/O. stateDir is a directory for this keeper alone, which it makes when it needs it.
 func NewKeeper(app policy.App, stateDir string) *Keeper {
-	return &Keeper{app: app, stateDir: stateDir, busy: make(chan struct{}, 1), patience: patience, interrupt: func() error { return nil }}
+	return &Keeper{
+		app: app, stateDir: stateDir, busy: make(chan struct{}, 1),
+		patience: patience, spareLife: spareLife, interrupt: func() error { return nil },
+	}
 }
 
 func (k *Keeper) file(name string) string { return filepath.Join(k.stateDir, name) }
@@ -130,6 +134,7 @@ func (k *Keeper) Settle(ctx context.Context) error {
 			return err
 		}
 		k.committed = nil // their records are of no more use
+		k.behind = nil
 		if err := k.tidy(ctx, false); err != nil {
 			return err
 		}
@@ -180,7 +185,7 @@ func (k *Keeper) tidyTarget(ctx context.Context, path string, keepSpares bool) e
 			return err
 		}
 		if !keepSpares || unlessGone(k.sortSpares(ctx, s, done)) != nil && ctx.Err() == nil {
-			if err := s.work.removeAll(ctx, spareName); err != nil {
+			if err := s.removeSpares(ctx); err != nil {
 				return err
 			}
 		}
@@ -217,7 +222,7 @@ func (k *Keeper) sortSpares(ctx context.Context, s *site, done change) error {
 			k.behind = append(k.behind, behind{done, paths})
 		}
 	}
-	return s.pruneSpares(ctx)
+	return s.pruneSpares(ctx, k.spareLife)
 }
 
 // catchUp ignores errors. A spare that stays behind costs only traffic.

@@ -71,6 +71,8 @@ func (v vandal) change() {
 		func() error { return unix.Mkfifo(v.newName(), 0o644) },
 		func() error { return os.Link(file, v.newName()) },
 		func() error { return os.Truncate(file, v.Int64N(100_000)) },
+		func() error { return v.changeLargeFile() },
+		func() error { return v.changeLargeFile() },
 		func() error { return v.rewriteInSecret(file) },
 		func() error { return unix.Rename(anything, v.newName()) },
 		func() error { return v.unlessRoot(anything, os.RemoveAll) },
@@ -94,6 +96,22 @@ func writeRegular(path string, text []byte) error {
 		return fs.ErrExist
 	}
 	return os.WriteFile(path, text, 0o644)
+}
+
+// changeLargeFile gives the copy a reason for a spare.
+func (v vandal) changeLargeFile() error {
+	path := v.root + "/large"
+	info, err := os.Lstat(path)
+	if err != nil || info.Size() < spareMin {
+		return writeRegular(path, v.text(spareMin+50_000))
+	}
+	f, err := os.OpenFile(path, os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	defer release(f)
+	_, err = f.WriteAt(v.text(5000), v.Int64N(info.Size()))
+	return err
 }
 
 func (v vandal) unlessRoot(path string, do func(string) error) error {

@@ -61,8 +61,8 @@ func (f *fetch) stageSpare(e entry, projects *mirror) (allocated int64, isStaged
 		return 0, false
 	}
 	spare, _ := from.stat(name) // then there is none
-	// A part of the file from a cut copy is of less use than the whole old version.
-	if !spare.isLarge() || spare.is(linked) || spare.size < min(e.ours.size, e.theirs.size) {
+	// A small part of the file, from a cut copy, is of less use than the whole old version.
+	if !spare.isLarge() || spare.is(linked) || spare.size < min(e.ours.size, e.theirs.size)/3*2 {
 		return 0, false
 	}
 	spare, err = blank(from, name, e.theirs)
@@ -87,6 +87,9 @@ func blank(d dir, name string, like version) (version, error) {
 		return version{}, err
 	}
 	defer release(file)
+	if err := file.Sync(); err != nil { // rsync won't write a block again that is right in the cache
+		return version{}, err
+	}
 	fd := int(file.Fd())
 	if err := file.Truncate(like.size); err != nil {
 		return version{}, err
@@ -154,9 +157,44 @@ func (s *site) saveFetched(ctx context.Context) error {
 			return err
 		}
 		f.in.allowWrites()
+		uncache(f.in, f.name)
 		return f.in.move(f.name, d, name)
 	})
 	return err
+}
+
+// uncache lets the next reader see what the disk has. A write may have failed, and only the sync of that copy was told.
+func uncache(d dir, name string) {
+	if fd, err := d.open(name, unix.O_NONBLOCK); err == nil { // otherwise rsync can't read it either
+		_ = unix.Fadvise(fd, 0, 0, unix.FADV_DONTNEED) // it can't fail for a regular file
+		dir(fd).close()
+	}
+}
+
+// removeSpares does not wait until the kernel has freed their blocks, because an app may wait for it.
+func (s *site) removeSpares(ctx context.Context) error {
+	const heldMax = 100 // descriptors
+	var held []dir
+	defer func() {
+		go func() {
+			for _, fd := range held {
+				fd.close()
+			}
+		}()
+	}()
+	if root, err := s.hold(s.work.sub(spareName)); err == nil {
+		_, _ = walk(root, skipping(), func(f found) error { // the removal reports errors
+			if f.size < 32*spareMin || len(held) == heldMax {
+				return nil
+			}
+			fd, err := f.in.open(f.name, unix.O_PATH)
+			if err == nil {
+				held = append(held, dir(fd))
+			}
+			return err
+		})
+	}
+	return s.work.removeAll(ctx, spareName)
 }
 
 // saveReplaced keeps the large files that a commit has replaced, and returns their paths. The basis still has them.
@@ -195,14 +233,14 @@ func (s *site) saveReplaced(ctx context.Context) (paths []string, _ error) {
 }
 
 // pruneSpares follows a commit. It leaves only the spares of large files that still change.
-func (s *site) pruneSpares(ctx context.Context) error {
+func (s *site) pruneSpares(ctx context.Context, life time.Duration) error {
 	root, err := s.hold(s.work.sub(spareName))
 	if err != nil {
 		return err
 	}
 	var dirs []string
 	_, err = walk(root, skipping(), func(f found) error {
-		isInUse := f.isLarge() && !f.is(linked) && time.Since(time.Unix(0, f.mtime)) < spareLife
+		isInUse := f.isLarge() && !f.is(linked) && time.Since(time.Unix(0, f.ctime)) < life
 		if f.isDir() {
 			dirs = append(dirs, f.name)
 		} else if !isInUse {
@@ -227,6 +265,10 @@ func (s *site) catchUp(ctx context.Context, b behind) error {
 	if err := s.findWork(b.Inside, false); err != nil {
 		return err
 	}
+	before, err := s.target.root.stat("")
+	if err != nil {
+		return err
+	}
 	root, err := s.hold(s.work.sub(spareName))
 	if err != nil {
 		return err
@@ -235,17 +277,24 @@ func (s *site) catchUp(ctx context.Context, b behind) error {
 	defer spares.close()
 	for _, path := range b.paths {
 		d, name, err := spares.parent(sparePath(path))
-		if err == nil && s.patchSpare(ctx, path, d, name) != nil && ctx.Err() == nil {
-			_ = d.unlink(name) // it would still work
+		if err != nil {
+			continue // it was pruned
+		}
+		err = s.patchSpare(ctx, path, d, name)
+		if err == nil || err == ctx.Err() {
+			continue
+		}
+		if err := d.unlink(name); err != nil {
+			return err
 		}
 	}
-	if err := s.pruneSpares(ctx); err != nil {
+	if err := s.pruneSpares(ctx, spareLife); err != nil {
 		return err
 	}
 	if err := s.clearWork(ctx); err != nil {
 		return err
 	}
-	return s.target.root.setTime(b.TopTime)
+	return s.target.root.setTime(before.mtime)
 }
 
 func (s *site) patchSpare(ctx context.Context, path string, d dir, name string) error {
@@ -268,7 +317,7 @@ func (s *site) patchSpare(ctx context.Context, path string, d dir, name string) 
 		return errNoSpare
 	}
 	changed, err := differingBlocks(ctx, file, spare, now.size)
-	if err != nil || len(changed) == 0 {
+	if err != nil {
 		return err
 	}
 	if err := roomOf(d).admit(amount{bytes: int64(len(changed)) * blockSize}); err != nil {
@@ -284,10 +333,14 @@ func (s *site) patchSpare(ctx context.Context, path string, d dir, name string) 
 			return err
 		}
 		const portion = 1 << 20 / blockSize // a voter's write may have to wait for one
-		if (i+1)%portion == 0 {
-			if err := errors.Join(spare.Sync(), ctx.Err()); err != nil {
-				return err
-			}
+		if (i+1)%portion != 0 {
+			continue
+		}
+		if err := spare.Sync(); err != nil {
+			return err
+		}
+		if ctx.Err() != nil {
+			return ctx.Err()
 		}
 	}
 	return spare.Truncate(now.size)

@@ -157,6 +157,15 @@ func (f *fetch) writeOrders(orders map[route]*order, projects *mirror) error {
 	if err != nil {
 		return err
 	}
+	if roomOf(f.work).admit(need) == nil {
+		return nil
+	}
+	for _, name := range spares { // those that this copy uses are in the stage or the basis
+		if err := f.spare.root.removeAll(f.talk.ctx, name); err != nil {
+			return err
+		}
+	}
+	f.spare.close()
 	return roomOf(f.work).admit(need)
 }
 

@@ -108,13 +108,13 @@ func (rc roundCase) measure(t *testing.T) []string {
 	rig.Check(t, os.MkdirAll(dir, 0o755))
 	rc.fill(t, dir)
 	c.a.asRoot(t, `sync -f /srv; printf '[www]\npath = /srv/www\nuid = root\n' >/etc/rsyncd.conf; systemd-run rsync --daemon --no-detach`)
-	// The lists of the copies count, and the voter's store does not.
-	c.b.asRoot(t, "mkdir -m 700 /srv/lists /var/lib/regent /var/lib/regent/copies; mount --bind /srv/lists /var/lib/regent/copies")
 	c.startEmpty(t, 0)
-	const idleTime = 10 * time.Second
-	before := c.b.received()
+	time.Sleep(settleTime)
+	const idleTime = 20 * time.Second
+	before := c.b.usage(t, disk)
 	time.Sleep(idleTime)
-	idleRate := float64(c.b.received()-before) / idleTime.Seconds()
+	after := c.b.usage(t, disk)
+	idle := usage{after.received - before.received, after.written - before.written}
 
 	perRound := func(round func()) usage {
 		const warmUps, rounds = 2, 3
@@ -128,8 +128,10 @@ func (rc roundCase) measure(t *testing.T) []string {
 			round()
 		}
 		last := c.b.usage(t, disk)
-		idle := idleRate * time.Since(began).Seconds()
-		return usage{max(last.received-first.received-idle, 0) / rounds, (last.written - first.written) / rounds}
+		idleTimes := time.Since(began).Seconds() / idleTime.Seconds()
+		received := last.received - first.received - idleTimes*idle.received
+		written := last.written - first.written - idleTimes*idle.written
+		return usage{max(received, 0) / rounds, max(written, 0) / rounds}
 	}
 	app := "  web: {command: [" + idler + ", infinity], data: /srv/www, copy_every: 10s, nodes: [regent@a, regent@b], nats: false}\n"
 	c.a.run(t, "sudo regent apply --yes /dev/stdin || true", benchHead, app) // the first copy may outlast its wait

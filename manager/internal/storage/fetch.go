@@ -178,7 +178,7 @@ func (a *attempt) noteInstant(got fetching) {
 		a.log.Warn("the node gets no instant of the app's data", "cause", got.blur)
 	}
 	a.blur = appdata.Shorten(got.blur)
-	if got.verdict != (dircopy.Verdict{}) {
+	if got.verdict != (dircopy.Verdict{}) || got.blur == appdata.NoInstants {
 		a.pause = got.verdict.Pause
 	}
 	if got.blur != "" || got.verdict.At == 0 {

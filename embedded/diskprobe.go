@@ -43,7 +43,9 @@ func looksWell(dir string) bool {
 	if err != nil {
 		return false
 	}
-	return f.Close() == nil
+	_, err = f.Write(nil) // it hangs like a real write while the file system is frozen
+	closeErr := f.Close()
+	return err == nil && closeErr == nil
 }
 
 func (s *Server) tryWrite(name string, size int) error {

@@ -43,8 +43,16 @@ func (e Except) LeavesOut(file string, isDir bool) bool {
 	return e.matches(file, isDir) && !e.isLogOfDatabase(file, isDir)
 }
 
-// databaseLog matches the logs of PostgreSQL, MariaDB, MySQL, and LevelDB and its kind.
-var databaseLog = regexp.MustCompile(`(^|/)((pg_wal|#innodb_redo)(/|$)|(ib_logfile\d+|aria_log(_control|\.\d+)|0\d{5,}\.log)$)`)
+// databaseLogs has the logs of PostgreSQL, of MariaDB and MySQL, and of LevelDB and its kind. The first group of each
+// pattern is the directory of the database. A name of eight digits is more likely a date.
+var databaseLogs = []struct {
+	log  *regexp.Regexp
+	main string // a file that the database has in that directory
+}{
+	{regexp.MustCompile(`^(|.*/)pg_wal(/|$)`), "PG_VERSION"},
+	{regexp.MustCompile(`^(|.*/)(#innodb_redo(/|$)|(ib_logfile\d+|aria_log(_control|\.\d+))$)`), "ibdata1"},
+	{regexp.MustCompile(`^(|.*/)\d{6,7}\.log$`), "CURRENT"},
+}
 
 // isLogOfDatabase reports whether a file has commits. A pattern such as *.log is not meant for it, and the copy would be damaged.
 func (e Except) isLogOfDatabase(file string, isDir bool) bool {
@@ -53,7 +61,12 @@ func (e Except) isLogOfDatabase(file string, isDir bool) bool {
 			return !e.matches(database, false)
 		}
 	}
-	return databaseLog.MatchString(file)
+	for _, d := range databaseLogs {
+		if found := d.log.FindStringSubmatch(file); found != nil {
+			return !e.matches(found[1]+d.main, false)
+		}
+	}
+	return false
 }
 
 func (e Except) matches(file string, isDir bool) bool {

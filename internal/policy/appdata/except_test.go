@@ -83,13 +83,14 @@ func BenchmarkLeavesOut(b *testing.B) {
 }
 
 func TestTheLogOfADatabaseIsNeverLeftOutAlone(t *testing.T) {
-	except, err := ParseExcept([]string{"*log*", "*-wal", "pg_wal/", "cache.db*"})
+	except, err := ParseExcept([]string{"*log*", "*-wal", "pg_wal/", "cache.db*", "/index/*"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	for file, want := range map[string]bool{
 		"a.db-wal": false, "db/000003.log": false, "ib_logfile0": false, "aria_log.00000001": false, "main/pg_wal/": false,
 		"cache.db-wal": true, "access.log": true, "20270104.log": true, "logs/": true,
+		"db/100003.log": false, "main/pg_wal/catalog": false, "index/000003.log": true, "index/pg_wal/": true,
 	} {
 		if path, isDir := strings.CutSuffix(file, "/"); except.LeavesOut(path, isDir) != want {
 			t.Errorf("%s: want %v", file, want)

@@ -43,6 +43,7 @@ type busyFile struct {
 
 	doubted   bool // it may have changed since, and kept its version
 	changed   bool // the last reading has found other content
+	isDirect  bool // the app has had it open for direct I/O
 	isRevised bool // it has been seen in two versions
 	rewritten bool // it has done more than grow
 

@@ -44,6 +44,7 @@ func (t *take) follow(v *view, it item, p *pass) error {
 		}
 	}
 	f.later = file
+	f.isDirect = f.isDirect || t.isDirect(it)
 	if err := t.admit(v, path, min(it.size, it.allocated)-f.bytes()); err != nil {
 		return err
 	}

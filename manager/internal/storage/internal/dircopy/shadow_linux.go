@@ -267,6 +267,8 @@ func (v *view) prune(every time.Duration) {
 		switch {
 		case f.size > largeFile && !f.rewritten:
 			keepFor = min(keepFor, 2*time.Minute)
+		case f.isDirect:
+			keepFor = max(keepFor, directTime)
 		case f.size < smallFile && !f.isRevised:
 			keepFor = 0
 		}

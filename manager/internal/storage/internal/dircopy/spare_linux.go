@@ -65,6 +65,9 @@ func (f *fetch) stageSpare(e entry, projects *mirror) (allocated int64, isStaged
 	if !spare.isLarge() || spare.is(linked) || spare.size < min(e.ours.size, e.theirs.size)/3*2 {
 		return 0, false
 	}
+	if !f.spare.isOnDisk(sparePath(e.path)) {
+		return 0, false
+	}
 	spare, err = blank(from, name, e.theirs)
 	// In place, rsync makes no holes. So a file that has got many new ones is written anew.
 	if err != nil || e.theirs.holes() > spare.holes()+spare.size/16 {
@@ -87,9 +90,6 @@ func blank(d dir, name string, like version) (version, error) {
 		return version{}, err
 	}
 	defer release(file)
-	if err := file.Sync(); err != nil { // rsync won't write a block again that is right in the cache
-		return version{}, err
-	}
 	fd := int(file.Fd())
 	if err := file.Truncate(like.size); err != nil {
 		return version{}, err
@@ -119,13 +119,27 @@ func openSpare(d dir, name string) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The kernel grants a lease only to the sole user of a file.
-	if _, err := unix.FcntlInt(uintptr(fd), unix.F_SETLEASE, unix.F_WRLCK); err != nil {
+	if err := awaitSoleUse(fd); err != nil {
 		dir(fd).close()
 		return nil, err
 	}
-	_, _ = unix.FcntlInt(uintptr(fd), unix.F_SETLEASE, unix.F_UNLCK) // closing does that too
 	return os.NewFile(uintptr(fd), name), nil
+}
+
+// awaitSoleUse asks for a lease, which the kernel grants only to the sole user of a file. Each child that the node forks
+// has the node's own descriptors for a moment, also those that the node has closed since.
+func awaitSoleUse(fd int) (err error) {
+	for wait := time.Millisecond; wait < 300*time.Millisecond; wait *= 2 {
+		if _, err = unix.FcntlInt(uintptr(fd), unix.F_SETLEASE, unix.F_WRLCK); err != unix.EAGAIN {
+			break
+		}
+		time.Sleep(wait)
+	}
+	if err != nil {
+		return err
+	}
+	_, err = unix.FcntlInt(uintptr(fd), unix.F_SETLEASE, unix.F_UNLCK)
+	return err
 }
 
 // openSpares makes the directory if it is missing. Close the result.
@@ -161,6 +175,25 @@ func (s *site) saveFetched(ctx context.Context) error {
 		return f.in.move(f.name, d, name)
 	})
 	return err
+}
+
+// isOnDisk syncs a file, and removes it if that fails. rsync won't write a block again that is right in the cache.
+func (t *tree) isOnDisk(path string) bool {
+	d, name, err := t.parent(path)
+	if err != nil {
+		return false
+	}
+	file, err := d.file(name)
+	if err != nil {
+		return false
+	}
+	defer release(file)
+	if file.Sync() == nil {
+		return true
+	}
+	uncache(d, name)
+	_ = d.unlink(name) // the next reader sees the disk anyway
+	return false
 }
 
 // uncache lets the next reader see what the disk has. A write may have failed, and only the sync of that copy was told.
@@ -284,6 +317,7 @@ func (s *site) catchUp(ctx context.Context, b behind) error {
 		if err == nil || err == ctx.Err() {
 			continue
 		}
+		uncache(d, name)
 		if err := d.unlink(name); err != nil {
 			return err
 		}

@@ -128,6 +128,9 @@ func (f *fetch) writeOrders(orders map[route]*order, projects *mirror) error {
 		if _, err := projects.follow(nearestDir); err != nil {
 			return err
 		}
+		if err := f.talk.advance(); err != nil {
+			return err
+		}
 		fromShadow := e.theirs.is(shadowed) && f.isInstant
 		if allocated, isStaged := f.stageSpare(e, projects); isStaged {
 			f.blanks[e.path] = true
@@ -148,9 +151,6 @@ func (f *fetch) writeOrders(orders map[route]*order, projects *mirror) error {
 		}
 		if e.theirs.is(linked) {
 			counted[e.theirs.inode] = true
-		}
-		if err := f.talk.advance(); err != nil {
-			return err
 		}
 		return orders[route{e.step, fromShadow, false}].add(e)
 	})
@@ -184,7 +184,7 @@ func (f *fetch) lendBasis(e entry, hasSpares bool) step {
 		spare, _ := f.spare.stat(path) // then there is none
 		if spare.isRegular() && !spare.is(linked) && spare.size >= min(e.ours.size, e.theirs.size) {
 			f.link(&f.spare, path, e.path)
-			if e.theirs.is(linked) || f.spare.hasCapability(path) {
+			if e.theirs.is(linked) || f.spare.hasCapability(path) || !f.spare.isOnDisk(path) {
 				return transfer
 			}
 			return stepFrom(spare, e.theirs)

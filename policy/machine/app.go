@@ -40,6 +40,7 @@ type app struct {
 	attempt      attempt
 	fitness      fitness.State
 	data         appdata.Report   // see DataChecked
+	differs      bool             // see SettingsCompared
 	holderData   appdata.Report   // the last report of another node that had the data; it outlasts that node
 	sawCopy      bool             // some report has depended on a holder; without one, anyHolder need not search them
 	releasedAt   policy.Time      // when this node learned that the app is free; 0: another node has it

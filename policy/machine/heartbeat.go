@@ -109,6 +109,7 @@ type AppHeartbeat struct {
 	Reach    policy.Reach    `json:"reach,omitzero"`
 	Data     appdata.Report  `json:"data,omitzero"`
 	Survival status.Survival `json:"survives,omitzero"`
+	Differs  bool            `json:"differs,omitempty"` // see SettingsCompared
 
 	Round     appdata.Round `json:"round,omitzero"`       // the node is about to give the group away
 	LosesData bool          `json:"loses_data,omitempty"` // the node asks for the group, and need not wait for a copy
@@ -326,6 +327,7 @@ func (m *Machine) appHeartbeat(a *app) AppHeartbeat {
 		}
 	}
 	ab.Crashes = m.crashReport(a)
+	ab.Differs = a.differs
 	ab.Failback, ab.Stalled, ab.Returned = a.failback, a.stalled, m.tellsReturn(a)
 	if a.started {
 		ab.Type = a.restartType

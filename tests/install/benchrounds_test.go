@@ -87,7 +87,7 @@ func TestBenchCopiesRounds(t *testing.T) {
 	for i, c := range cases {
 		t.Run(strconv.Itoa(i), func(t *testing.T) { rows = append(rows, c.measure(t)) })
 	}
-	publish(t, "rounds", len(cases), rows, "data", "received, MB", "plain rsync", "written, MB", "plain rsync")
+	publish(t, "rounds", len(cases), rows, "data", "received, MB", "plain rsync", "written, MB", "plain rsync", "received a day, GB", "written a day, GB")
 }
 
 // usage is what a machine has received, and what its disk has written, in bytes.
@@ -145,7 +145,8 @@ func (rc roundCase) measure(t *testing.T) []string {
 	for _, bytes := range []float64{ours.received, plain.received, ours.written, plain.written} {
 		row = append(row, fmt.Sprintf("%.2f", bytes/1e6))
 	}
-	return row
+	const roundsInADay = 24 * 60
+	return append(row, fmt.Sprintf("%.2f", roundsInADay*ours.received/1e9), fmt.Sprintf("%.2f", roundsInADay*ours.written/1e9))
 }
 
 // awaitChange returns when a standby has the owner's last change.

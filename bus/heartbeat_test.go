@@ -33,7 +33,7 @@ func fullBeat() machine.Heartbeat {
 		N: 17, Phase: machine.PhaseUp, Hidden: true, Full: true,
 		Digest: "sha256-3b1f", Files: "sha256-77aa", Spec: 41, Version: "1.0.0", Since: 1767366245123,
 		Apps: []machine.AppHeartbeat{
-			{App: "copied", Round: appdata.Round{ID: 9, Last: true}, LosesData: true, Data: appdata.Report{State: appdata.Fit, Copy: appdata.CopyReport{
+			{App: "copied", Round: appdata.Round{ID: 9, Last: true}, LosesData: true, Rechecks: true, Data: appdata.Report{State: appdata.Fit, Copy: appdata.CopyReport{
 				Every: 60e9, Made: 1767366245123, Failure: appdata.Full, Error: "no room", Instant: true, Blur: "no pause", Pause: 80e6,
 				Database: appdata.Database{Kind: "SQLite", Path: "/srv/a/db"}, Aside: "/srv/a.set-aside",
 			}}},

@@ -81,6 +81,8 @@ type Dependencies struct {
 	SteerJob func(machine.SteerJob)
 	// SteerData is needed only for apps with data. It must not block.
 	SteerData func(machine.SteerData)
+	// CheckAgain is needed only for apps with copies and the check "eligible". It must not block.
+	CheckAgain func(machine.CheckAgain)
 }
 
 // Store has the cluster's records. Package kv explains the methods.

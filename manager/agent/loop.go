@@ -243,6 +243,8 @@ func (l *loop) perform(ctx context.Context, a machine.Action) {
 		if l.SteerData != nil {
 			l.SteerData(a)
 		}
+	case machine.CheckAgain:
+		l.CheckAgain(a)
 	case machine.RetryCleanup:
 		cleanup := l.Cleanups[a.App]
 		l.workers.Go(func() {

@@ -206,6 +206,9 @@ func (m *Machine) isSettled(a *app, held bool) bool {
 		return a.isStopped() || !m.belongsHere(a) || held && m.heldOn(a) != "" && m.heldOn(a) != m.cfg.Self
 	}
 	staysThere := !a.started || m.serviceOf(a) != nil || !a.Spec.Better(m.cfg.Self, a.rec.Owner.Node) || a.Spec.Takeover != policy.Exclusive || a.rec.Pinned && a.take == takeNone
+	if a.differs && a.Spec.Better(m.cfg.Self, a.rec.Owner.Node) { // see tellsStandingBack
+		staysThere = false
+	}
 	return !a.listed(m.cfg.Self) || m.ownerHeard(a) && (staysThere || held)
 }
 

@@ -39,8 +39,9 @@ type app struct {
 	crashes      crashes.State
 	attempt      attempt
 	fitness      fitness.State
-	data         appdata.Report   // see DataChecked
-	differs      bool             // see SettingsCompared
+	data         appdata.Report // see DataChecked
+	differs      bool           // see SettingsCompared
+	recheck      recheck
 	holderData   appdata.Report   // the last report of another node that had the data; it outlasts that node
 	sawCopy      bool             // some report has depended on a holder; without one, anyHolder need not search them
 	releasedAt   policy.Time      // when this node learned that the app is free; 0: another node has it
@@ -155,6 +156,7 @@ func (m *Machine) decideApp(a *app) {
 	m.reconsider(a)
 	m.noteSlowStart(a)
 	m.keepingOf(a).decide()
+	m.decideRecheck(a)
 	m.supervise(a)
 	m.watchOwner(a)
 	m.doubtSecondInstances(a)

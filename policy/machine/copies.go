@@ -198,15 +198,17 @@ func (k keeping) progress() appdata.Progress {
 		p.Pending = 1
 		return p
 	}
+	differs := func(n node.Name) bool { return m.differsOn(k.head, n) }
+	hasSame := slices.ContainsFunc(standbys, func(n node.Name) bool { return !differs(n) && k.takesPart(n) && !m.failedOn(k.head, n) })
 	for _, n := range standbys {
 		if k.getsLastChance(n) {
 			p.Pending++
 			continue
 		}
-		if !k.takesPart(n) {
+		if !k.takesPart(n) || hasSame && differs(n) { // its copy must not end the wait for the node that should get the app
 			continue
 		}
-		isDone := true
+		isDone := !k.awaitsRecheckOn(n)
 		for _, b := range k.kept {
 			if !k.asksFor(b) {
 				continue
@@ -296,12 +298,20 @@ func (k keeping) waitsOn(n node.Name) bool {
 
 // isNewerOn reports whether the copies of the group on one node are newer than on another.
 func (k keeping) isNewerOn(n, other node.Name) bool {
-	var theirs, others appdata.Version
+	return appdata.IsNewer(k.versionOn(n), k.versionOn(other))
+}
+
+// versionOn makes the copies on a node with other settings look a little older.
+func (k keeping) versionOn(n node.Name) (sum appdata.Version) {
+	differs := k.m.differsOn(k.head, n)
 	for _, b := range k.m.groupOrSelf(k.head) {
-		theirs = appdata.Sum(theirs, k.m.dataOn(b, n).Version)
-		others = appdata.Sum(others, k.m.dataOn(b, other).Version)
+		r := k.m.dataOn(b, n)
+		if differs {
+			r.Version.Age -= r.Copy.Handicap()
+		}
+		sum = appdata.Sum(sum, r.Version)
 	}
-	return appdata.IsNewer(theirs, others)
+	return sum
 }
 
 func (a *app) awaitsLastCopy() bool { return a.move.HoldsRelease() }

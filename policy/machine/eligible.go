@@ -14,14 +14,20 @@ import (
 
 // EligibilityChecked is the result of one attempt of the check. policy.ErrNotChecked counts as no result.
 type EligibilityChecked struct {
-	App policy.App
-	Err error
+	App   policy.App
+	Err   error
+	Round int64 // of the last CheckAgain before the attempt began
 }
 
 func (in EligibilityChecked) apply(m *Machine) {
 	a := m.appOf[in.App]
 	if a == nil {
 		return
+	}
+	if in.Err == nil && in.Round == a.recheck.asked && in.Round != a.recheck.passed {
+		a.recheck.passed = in.Round
+		m.touch(a)
+		m.markChanged()
 	}
 	if changed, urgent := a.fitness.Checked(m.now, in.Err, a.EligibleRetries, a.claim != nil); changed {
 		m.touch(a)

@@ -113,6 +113,7 @@ type AppHeartbeat struct {
 
 	Round     appdata.Round `json:"round,omitzero"`       // the node is about to give the group away
 	LosesData bool          `json:"loses_data,omitempty"` // the node asks for the group, and need not wait for a copy
+	Rechecks  bool          `json:"rechecks,omitempty"`   // see awaitsRecheck
 
 	policy.Condition
 	About
@@ -315,6 +316,10 @@ func (m *Machine) appHeartbeat(a *app) AppHeartbeat {
 	if ab.Unable == "" && m.tellsIncomplete(a) {
 		ab.Unable = status.StandingIncomplete
 	}
+	if ab.Unable == "" && m.tellsStandingBack(a) {
+		ab.Unable = standsBack
+	}
+	ab.Rechecks = m.awaitsRecheck(a)
 	ab.Round, ab.LosesData = a.move.Round(), a.take == takeCommand && a.losesData
 	ab.Running = a.Spec == nil && a.run != nil && (a.run.up || !a.started || a.pending != nil)
 	ab.Unready, ab.Condition = a.readiness()

@@ -37,11 +37,12 @@ func (m *Machine) placeAndCount(a *app) node.Name {
 				candidates = append(candidates, n)
 			}
 		}
-		if len(candidates) > 0 && (a.rec == nil || a.rec.Error == "") { // only skipFailed needs the worse nodes
+		differs := func(n node.Name) bool { return m.differsOn(a, n) }
+		if len(candidates) > 0 && (a.rec == nil || a.rec.Error == "") && !slices.ContainsFunc(candidates, differs) { // only shortlist needs the worse nodes
 			break
 		}
 	}
-	n := a.Spec.Choose(m.skipFailed(a, candidates), m.roundLoads(), "") // no owner: the app is free, or leaves its owner
+	n := a.Spec.Choose(m.shortlist(a, candidates), m.roundLoads(), "") // no owner: the app is free, or leaves its owner
 	m.loads[n]++
 	return n
 }
@@ -52,6 +53,11 @@ func (m *Machine) roundLoads() weights {
 		m.loads = m.countWeights()
 	}
 	return m.loads
+}
+
+// shortlist returns the candidates among which the app's list decides.
+func (m *Machine) shortlist(a *app, candidates []node.Name) []node.Name {
+	return m.preferSameSettings(a, m.skipFailed(a, candidates))
 }
 
 // skipFailed makes a failed app try the rest of its node list before it returns to a node where it has
@@ -193,5 +199,5 @@ func (m *Machine) awaitsLeaseOfOthers(a *app) bool {
 // chosen returns the node that should run the app now, or "".
 func (m *Machine) chosen(a *app, load weights) node.Name {
 	candidates := slices.DeleteFunc(a.Spec.Nodes(), func(n node.Name) bool { return !m.candidate(a, n) })
-	return a.Spec.Choose(m.skipFailed(a, candidates), load, m.liveOwner(a))
+	return a.Spec.Choose(m.shortlist(a, candidates), load, m.liveOwner(a))
 }

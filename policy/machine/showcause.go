@@ -23,6 +23,7 @@ func (m *Machine) explain(a *app, load weights) (status.Cause, []status.Candidat
 		v := status.Candidate{Node: n, Weight: load[n]}
 		v.Standing, v.Error = m.standing(a, n, chosenNode, cause, load)
 		v.Fault = m.faultOn(a, n, v.Standing, v.Error)
+		v.Differs = m.differsOn(a, n)
 		v.Retry = v.Standing == status.StandingFailed && m.retryIsDue(m.head(a), n)
 		vs = append(vs, v)
 	}
@@ -96,6 +97,8 @@ func (m *Machine) causeOwned(a *app, owner, chosenNode node.Name) status.Cause {
 		return status.CauseHandOver
 	case better:
 		return status.CausePaused
+	case m.staysForSettings(a, owner):
+		return status.CauseOtherSettings
 	case m.bestIncomplete(a) != "" && (m.isDrained(owner) || a.Spec.Better(m.bestIncomplete(a), owner)):
 		return status.CauseStaysWithData
 	case m.hasEqual(a, owner):
@@ -171,7 +174,7 @@ func (m *Machine) standing(a *app, n, chosenNode node.Name, cause status.Cause, 
 		return status.StandingBetter, ""
 	case owner != "" && !a.Spec.Better(owner, n):
 		return status.StandingOwner, ""
-	case owner != "" || a.Spec.Better(chosenNode, n):
+	case owner != "" || a.Spec.Better(chosenNode, n), m.differsOn(a, n) && !m.differsOn(a, chosenNode):
 		return status.StandingPriority, ""
 	case n == chosenNode:
 		return status.StandingChosen, ""

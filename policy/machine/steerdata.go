@@ -55,10 +55,16 @@ func (d *dataSteerer) steeringOf(m *Machine, a *app) (s appdata.Steering) {
 	s.Round = m.keepingOf(a).roundFor(a)
 	rank := slices.Index(s.Nodes, m.cfg.Self)
 	s.Looks = rank >= 0 && d.hadLease
+	s.FailsAlone = m.keepingOf(a).failsAlone()
+	differs := m.differsOn(a, m.cfg.Self)
 	for i, n := range s.Nodes {
+		isWorse := i > rank
+		if m.differsOn(a, n) != differs {
+			isWorse = !differs
+		}
 		theirs := m.dataOn(a, n)
 		s.Highest = max(s.Highest, theirs.Start)
-		if i > rank && theirs.Copy.Made != 0 {
+		if isWorse && theirs.Copy.Made != 0 {
 			s.Worse = append(s.Worse, appdata.Copy{Node: n, Made: theirs.Copy.Made})
 		}
 	}

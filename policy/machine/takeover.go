@@ -229,7 +229,7 @@ func (m *Machine) decideAsked(a *app) {
 	a.asked = a.asked || a.take == takeCommand && a.rec.Next.Command
 	switch {
 	case a.rec.Want != policy.WantRun || a.startedAgain() || !m.candidate(a, m.cfg.Self) || m.follows(a),
-		a.take != takeCommand && m.awaitedApp(a) != nil:
+		a.take != takeCommand && m.awaitedApp(a) != nil, m.withdrawsFailback(a):
 		m.write(a, OpClearNext, func(rec *policy.AppRecord) { rec.Next = policy.Slot{} })
 	case a.take == takeCommand && !a.rec.Next.Command: // a takeover command came after this node had asked by priority
 		m.ask(a)

@@ -188,7 +188,11 @@ func (d *Document) withOlderCopies(a *App, without []node.Name) []node.Name {
 	}
 	for _, n := range free {
 		for _, member := range d.copiedWith(a) {
-			made[n] += member.Candidate(n).Copy.Made
+			copied := member.Candidate(n).Copy
+			if a.Candidate(n).Differs && copied.Made != 0 {
+				copied.Made = copied.Made.Add(-time.Duration(copied.Handicap()))
+			}
+			made[n] += copied.Made
 		}
 		newest = max(newest, made[n])
 	}

@@ -236,8 +236,14 @@ func (a *App) lastStop(load map[node.Name]int, without []node.Name) node.Name {
 }
 
 // choose returns the node that would get the app. It skips the nodes in without, and those that counts() rejects.
+// A node with other settings gets the app only if it has failed on all the rest.
 func (a *App) choose(load map[node.Name]int, without []node.Name, counts func(Candidate) bool) node.Name {
-	return (&policy.Spec{Groups: a.Nodes}).Choose(except(a.nodesWhere(counts), without), load, "")
+	nodes := except(a.nodesWhere(counts), without)
+	differs := func(n node.Name) bool { return a.Candidate(n).Differs }
+	if slices.ContainsFunc(nodes, func(n node.Name) bool { return !differs(n) && a.Candidate(n).Standing != StandingFailed }) {
+		nodes = slices.DeleteFunc(nodes, differs)
+	}
+	return (&policy.Spec{Groups: a.Nodes}).Choose(nodes, load, "")
 }
 
 // nodesWhere returns the nodes of the candidates that fit, best first.

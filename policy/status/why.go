@@ -265,6 +265,7 @@ const (
 
 	CauseStaysWithData Cause = "stays_with_data"
 	CauseAwaitsData    Cause = "awaits_data"
+	CauseOtherSettings Cause = "other_settings"
 
 	CauseFirstCandidate Cause = "first_candidate" // these two are for a singleton
 	CauseNoCandidate    Cause = "no_candidate"
@@ -316,6 +317,7 @@ var causeWords = map[Cause]wording{
 	CauseNoCandidate:    {"{app} ran under regent run, and no machine runs it now", "To see its history, run: regent events --app {app}"},
 	CauseStaysWithData:  {text: "{app} stays on {owner}, because {copy} has only an incomplete copy of its data"},
 	CauseAwaitsData:     {"{app} waits for {holder}, which has its latest data. The copy on {copy} is incomplete", trouble.ToAcceptLoss("{app}", "{copy}")},
+	CauseOtherSettings:  {"{app} stays on {owner}, because a better node has other settings. A failback waits until they are the same", toMove},
 	CauseClaiming:       {"the best node that can run {app} is about to start it", toWatch},
 }
 
@@ -481,7 +483,8 @@ type Candidate struct {
 	Standing Standing  `json:"standing"`
 	Weight   int       `json:"weight"` // number of distributed apps that the node owns
 	Error    string    `json:"error,omitempty"`
-	Retry    bool      `json:"retry,omitempty"` // the app has failed there, but the node tries again as soon as the app is free
+	Retry    bool      `json:"retry,omitempty"`   // the app has failed there, but the node tries again as soon as the app is free
+	Differs  bool      `json:"differs,omitempty"` // its settings differ from the owner's, so it comes after the other nodes
 
 	Fault fault.Fault `json:"fault,omitempty"` // the cause behind Error
 
@@ -519,6 +522,9 @@ func (c Candidate) advice() string {
 func (c Candidate) words() string {
 	if c.fault() == fault.DataUnchecked || c.Standing == StandingFailed && c.fault() == fault.Untried {
 		return c.Error
+	}
+	if c.Differs && c.isReady() && c.Standing != StandingChosen {
+		return "could run it, but its settings differ from the owner's, so the other standbys go first"
 	}
 	words := cmp.Or(standingWords[c.Standing].text, string(c.Standing))
 	words = strings.Replace(words, "{weight}", fmt.Sprint(c.Weight), 1)

@@ -42,6 +42,8 @@ type cluster struct {
 
 	drops func(from, to *testNode, message machine.Input) bool // loses a message; may be nil
 
+	checkAgain func(*testNode, machine.CheckAgain) // may be nil
+
 	voters  int  // number of nodes that are voters; 0 means an external store
 	met     bool // all voters have been up together at least once
 	lost    bool // the voters have no majority
@@ -316,6 +318,10 @@ func (n *testNode) perform(a machine.Action) {
 		n.runs[a.Run].steered = a
 	case machine.SteerData:
 		n.steering[a.App] = a.Steering
+	case machine.CheckAgain:
+		if c.checkAgain != nil {
+			c.checkAgain(n, a)
+		}
 	case machine.KillApp:
 		c.tell("%s kill %s: %s", n.name.Base(), "run", a.Cause)
 		n.stopRun(a.Run, 0, false)

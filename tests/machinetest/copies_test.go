@@ -221,6 +221,9 @@ func TestAFailedStartTakesTheDataBack(t *testing.T) {
 func TestAnIneligibleOwnerHandsTheDataOver(t *testing.T) {
 	k := keptOnN1(t, func(k *keptCluster) {
 		k.apps[0].EligibleRetries = 1
+		k.checkAgain = func(n *testNode, again machine.CheckAgain) {
+			n.later(machine.EligibilityChecked{App: again.App, Round: again.Round})
+		}
 		k.queue = append(k.queue, func() {
 			for _, n := range k.nodes {
 				n.step(machine.EligibilityChecked{App: "myapp"})

@@ -74,6 +74,10 @@ func (w *World) rest() {
 		w.moveAtRest(how)
 		return
 	}
+	if w.check.Err() == nil && w.Knobs.Settings && !w.Knobs.Kept && w.settings.happens(0.5) {
+		w.loseOwnerAtRest(how)
+		return
+	}
 	if w.check.Err() == nil && !w.Knobs.ByFiles && w.work.happens(0.5) {
 		w.relist()
 	}
@@ -380,7 +384,13 @@ func (w *World) standing(how rest, i int) checkers.Standing {
 		if a.pid == 0 || a.heartbeat.Phase != machine.PhaseUp {
 			continue
 		}
+		if w.differsOn(n, s.App) {
+			st.Differing = append(st.Differing, n)
+		}
 		b := appHeartbeat(&a.heartbeat, s.App)
+		if b.Unable == standsBack {
+			b.Unable = ""
+		}
 		switch {
 		case w.Knobs.lacks(a.name, i) || b.Unable == status.StandingDisk || b.Unable == status.StandingNoRecords: // the node can't run the app
 		case w.dataBars(a, s.App):

@@ -12,7 +12,17 @@ import (
 // checks pass, and an operator ends the waits that have grown.
 
 // eligibility is what one node process has found about one app.
-type eligibility struct{ fails, hasPassed, needsReset bool }
+type eligibility struct {
+	fails, hasPassed, needsReset bool
+	round                        int64
+}
+
+// noteRound leaves the check to its next attempt.
+func (a *simNode) noteRound(act machine.CheckAgain) {
+	e := a.eligible[act.App]
+	e.round = act.Round
+	a.eligible[act.App] = e
+}
 
 func (w *World) checkEligibility(a *simNode) {
 	if !w.Knobs.Eligible {
@@ -27,7 +37,10 @@ func (w *World) checkEligibility(a *simNode) {
 		}
 		for _, s := range w.Knobs.Specs {
 			e, result := a.eligible[s.App], machine.EligibilityChecked{App: s.App}
-			if e.fails = w.round.faults && e.fails != w.checks.happens(0.1) || w.round.faults && !e.hasPassed && w.checks.happens(0.5); e.fails {
+			result.Round = e.round
+			if w.hasTypo(a, s.App) {
+				e.fails, result.Err = true, errors.New("a typo")
+			} else if e.fails = w.round.faults && e.fails != w.checks.happens(0.1) || w.round.faults && !e.hasPassed && w.checks.happens(0.5); e.fails {
 				if result.Err = errors.New("no"); w.checks.happens(0.05) {
 					result.Err = policy.ErrNotChecked
 				}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/sim/checkers"
 )
@@ -68,6 +69,7 @@ func (w *World) contradicts(said *status.App, r *run, st checkers.Standing, i in
 	case r != nil && r.epoch != said.Epoch:
 		return fmt.Sprintf("it runs with epoch %d, not %d", r.epoch, said.Epoch)
 	case said.Cause == status.CauseAfter && w.awaits(i):
+	case r != nil && said.Cause == status.CauseOtherSettings && slices.ContainsFunc(st.Differing, func(n node.Name) bool { return st.Spec.Better(n, said.Node) }):
 	case w.Knobs.Copies && r != nil && said.Cause == status.CauseStaysWithData:
 	case w.Knobs.Copies && r == nil && said.Cause == status.CauseAwaitsData:
 	case !slices.Contains(causesOfRest[r != nil], said.Cause):

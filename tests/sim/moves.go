@@ -130,7 +130,9 @@ func (w *World) moveAtRest(how rest) {
 	w.checkBestStandby(m, w.specOf(k.Specs[i]).Nodes())
 	w.noteMove(d.app)
 	w.traceData(m.from, d, "MOVE")
-	if w.failsOver(m) {
+	if k.Settings && k.Eligible && w.settings.happens(0.5) {
+		w.saveTypo(m)
+	} else if w.failsOver(m) {
 		pick(c, w.moveByCommand, w.moveByShutdown, w.loseHolder)(m)
 	} else {
 		w.moveByCommand(m)

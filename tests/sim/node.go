@@ -31,6 +31,7 @@ type simNode struct {
 	forgotten bool               // the store may have lost the record that says that this node runs a local app
 
 	eligible map[policy.App]eligibility
+	differs  map[policy.App]bool   // as its machine has been told
 	unclean  map[policy.App]string // the errors of failed cleanups, as stored on the node's disk
 
 	knowledge      // only with Knobs.Copies
@@ -101,6 +102,7 @@ func (w *World) boot(a *simNode) {
 	w.snapshotSoon(a)
 	w.auditLater(a)
 	w.checkEligibility(a)
+	w.compareSettings(a)
 	w.watchData(a)
 	w.startWarden(a, w.faulty.between(5*time.Millisecond, 300*time.Millisecond))
 }

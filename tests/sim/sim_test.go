@@ -29,12 +29,16 @@ var (
 	flagKeep     = flag.Bool("keep", false, "TestSim: go on after a failing simulation, and tell only its violation")
 	flagDuration = flag.Duration("duration", 0, "TestSim: begin no simulation after this much real time")
 	flagRehearse = flag.Bool("rehearse", false, "TestSim and TestSeed: operators also rehearse apps")
+	flagSettings = flag.Bool("settings", false, "TestSim and TestSeed: the settings of the nodes differ at times, and get typos")
 	flagCopies   = flag.Bool("copies", false, "TestSim and TestSeed: the apps write data, and the standbys copy it")
 	flagKept     = flag.Bool("kept", false, "TestSim and TestSeed: like -copies, but regent keeps the copies in all seeds, not only in some")
 )
 
 // knobsByFlags is NewKnobs with the settings that no seed selects.
 func knobsByFlags(seed uint64) *Knobs {
+	if *flagSettings {
+		return withSettings(seed)
+	}
 	if *flagKept || *flagCopies && seed%11 >= 7 {
 		return withKeptCopies(seed)
 	}
@@ -105,7 +109,7 @@ func TestSim(t *testing.T) {
 	took := time.Since(began)
 	t.Logf("%d simulations, %.0f simulated hours in %.1f s: %.1f h/s, %d CPUs", s.simulations, s.hours, took.Seconds(), s.hours/took.Seconds(), runtime.GOMAXPROCS(0))
 	t.Logf("%+v", s.stats)
-	if s.simulations > 60 && !*flagCopies && !*flagKept && !t.Failed() {
+	if s.simulations > 60 && !*flagCopies && !*flagKept && !*flagSettings && !t.Failed() {
 		demandEvents(t, &s.stats)
 	}
 }
@@ -215,6 +219,8 @@ func failure(seed uint64, hours float64, knobs func(uint64) *Knobs) string {
 		flags = fmt.Sprintf(" -hours=%g", hours)
 	}
 	switch {
+	case k.Settings:
+		flags += " -settings"
 	case k.Kept:
 		flags += " -kept"
 	case k.Copies:

@@ -15,6 +15,9 @@ import (
 // newer marks a record that an older node must leave alone.
 const newer policy.Extra = `{"v":2}`
 
+// standsBack is an obstacle only for the older version.
+const standsBack status.Standing = "other_settings"
+
 // written returns a write as the node's version sends it.
 func (w *World) written(a *simNode, write policy.Write) policy.Write {
 	if w.Knobs.Mixed && !a.old && write.Record.App != nil {
@@ -60,6 +63,10 @@ func withoutEditions(b machine.Heartbeat) machine.Heartbeat {
 		b.Apps = slices.Clone(b.Apps)
 		for i := range b.Apps {
 			b.Apps[i].Frozen, b.Apps[i].Survival, b.Apps[i].Rehearses = false, status.Survival{}, false
+			b.Apps[i].Differs, b.Apps[i].Rechecks = false, false
+			if b.Apps[i].Unable == standsBack {
+				b.Apps[i].Unable = "unknown"
+			}
 		}
 		return b
 	}

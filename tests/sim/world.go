@@ -24,7 +24,10 @@ type World struct {
 	hash  uint64
 	ids   uint64
 
-	net, stores, faulty, work, apps, clocks, versions, pulses, checks, data, frosts, rehearsals chance
+	net, stores, faulty, work, apps, clocks, versions, pulses, checks, data, frosts, rehearsals, settings chance
+
+	typo    typo
+	askedBy map[string]bool // the IDs of writes; see checkAsk
 
 	hosts     []*host
 	nodes     []*simNode
@@ -172,6 +175,7 @@ func New(seed uint64, k *Knobs) *World {
 		apps: newChance(seed, streamApps), clocks: newChance(seed, streamClock),
 		versions: newChance(seed, streamVersions), pulses: newChance(seed, streamPulses), checks: newChance(seed, streamChecks), data: newChance(seed, streamData),
 		frosts: newChance(seed, streamFrosts), rehearsals: newChance(seed, streamRehearsals), leads: map[policy.App]*lead{}, asks: map[string]bool{},
+		settings: newChance(seed, streamSettings), askedBy: map[string]bool{},
 		processes: make([]process, 1), pidOf: map[policy.Nonce]checkers.PID{},
 		calls: map[machine.CallID]call{}, runs: map[uint64]*run{},
 		everStopped: map[policy.App]bool{}, confirmed: map[string]bool{}, blocks: map[policy.App]block{},
@@ -358,6 +362,7 @@ func (w *World) turn(a *simNode) {
 	now := a.host.clock.read(w.now)
 	events := a.inbox
 	a.inbox = nil
+	a.noteVerdicts(events)
 	var actions []machine.Action
 	checkPreview := w.previewDrain(a, events)
 	if w.timeStep == nil {
@@ -419,6 +424,7 @@ func (w *World) perform(a *simNode, act machine.Action) {
 	switch act := act.(type) {
 	case machine.Write:
 		w.checkTakeover(a, act)
+		w.checkAsk(a, act)
 		w.checkRehearsalWrite(a, act)
 		w.noteClaim(a, act)
 		w.send(a, act)
@@ -436,6 +442,8 @@ func (w *World) perform(a *simNode, act machine.Action) {
 		w.steerJob(a, act)
 	case machine.SteerData:
 		w.steerData(a, act)
+	case machine.CheckAgain:
+		a.noteRound(act)
 	case machine.KillApp:
 		w.killApp(a, act.Run)
 	case machine.FreezeApp:

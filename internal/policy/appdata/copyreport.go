@@ -3,6 +3,7 @@ package appdata
 import (
 	"errors"
 	"strings"
+	"time"
 
 	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
@@ -42,6 +43,10 @@ const NoInstants = "the owner takes no instants. Remove copy_pause: 0s, or upgra
 func (r CopyReport) KeepsOldInstant() bool {
 	return r.Instant && r.Blur != "" && r.Database != Database{}
 }
+
+// Handicap is how much newer the copy on a node with other settings must be, to go before one with the owner's settings.
+// Whoever sets copy_every accepts the loss of one interval. But no settings are worth more than a minute of writes.
+func (r CopyReport) Handicap() policy.Duration { return min(r.Every, policy.Duration(time.Minute)) }
 
 // Database is a file of a database in the data.
 type Database struct {

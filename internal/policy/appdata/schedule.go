@@ -19,6 +19,8 @@ type Source struct {
 	Every  time.Duration
 	Unfit  bool // the app could not start on what this node has
 	Trails bool // a worse standby has a newer copy. It would get the app after a loss, and a failback would restart it
+
+	FailsAlone bool // see Steering. After a change, one copy may bring the repair of a file
 }
 
 const (
@@ -62,7 +64,7 @@ func (s *Schedule) DueAt(next Source) time.Duration {
 		return 0
 	case next.Trails && s.failure == "":
 		return min(s.due, s.began+trailPause)
-	case next.Unfit && s.failure == "":
+	case (next.Unfit || next.FailsAlone != s.source.FailsAlone) && s.failure == "":
 		return min(s.due, s.began+retryMin)
 	}
 	return s.due

@@ -22,12 +22,14 @@ type Steering struct {
 
 	Round     Round
 	Reachable []node.Name // the other nodes that may answer. A holder need not be in the list
-	Worse     []Copy      // of the nodes that come after this one in the list
+	Worse     []Copy      // of the nodes that come after this one, by their settings or else in the list
+
+	FailsAlone bool // this node fails a check "eligible" that the owner passes
 }
 
 // Equal is called for each app in each step, so it must not allocate.
 func (s Steering) Equal(o Steering) bool {
-	return s.Looks == o.Looks && s.Owns == o.Owns && s.Highest == o.Highest && s.Round == o.Round &&
+	return s.Looks == o.Looks && s.Owns == o.Owns && s.Highest == o.Highest && s.Round == o.Round && s.FailsAlone == o.FailsAlone &&
 		slices.Equal(s.Nodes, o.Nodes) && slices.Equal(s.Failed, o.Failed) &&
 		slices.Equal(s.Reachable, o.Reachable) && slices.Equal(s.Worse, o.Worse)
 }
@@ -49,7 +51,7 @@ type Standby struct {
 
 // Source returns what the node would copy now.
 func (s Standby) Source() Source {
-	source := Source{Every: s.Every, Round: s.Round, Unfit: s.Own.State == Unfit}
+	source := Source{Every: s.Every, Round: s.Round, Unfit: s.Own.State == Unfit, FailsAlone: s.FailsAlone}
 	isNewer := func(c Copy) bool { return c.Node != s.Own.Holder && c.Made > s.Own.Copy.Made }
 	source.Trails = s.Own.Incomplete && !s.Own.Copy.KeepsOldInstant() && slices.ContainsFunc(s.Worse, isNewer)
 	for _, name := range slices.Sorted(maps.Keys(s.Record.Dirs)) {

@@ -69,6 +69,7 @@ type Reloader struct {
 	applies atomic.Int32  // see expectStart
 
 	reception reception
+	rechecks  rechecks
 
 	files   atomic.Pointer[config.Config] // of the latest plan
 	planned chan struct{}                 // wakes watchForeignMounts

@@ -14,6 +14,7 @@ type Standing struct {
 	Candidates []node.Name // nodes that are up and permitted, where the app is started and has not failed
 	Idle       []node.Name // nodes that are up and permitted, but where the app is not started
 	Barred     []node.Name // nodes that are up, but are not permitted or failed to start the app
+	Differing  []node.Name // nodes with other settings, to which no failback leads
 	Moved      bool        // a command has moved the app at some time
 	Returned   bool        // all candidates got a start command after the app's specification changed
 	Spec       *policy.Spec
@@ -107,6 +108,10 @@ func (st *Standing) best(n node.Name) bool {
 	return !slices.ContainsFunc(st.Candidates, func(c node.Name) bool { return st.Spec.Better(c, n) })
 }
 
+func (st *Standing) failsBackFrom(n node.Name) bool {
+	return slices.ContainsFunc(st.Candidates, func(c node.Name) bool { return st.Spec.Better(c, n) && !slices.Contains(st.Differing, c) })
+}
+
 func (c *Checker) settled(a *app, in *instance, st Standing) string {
 	rec := &a.record
 	respecified := !st.Returned && rec.Spec != "" && rec.Spec != st.Spec.Version() // a changed specification alone moves no app
@@ -122,7 +127,7 @@ func (c *Checker) settled(a *app, in *instance, st Standing) string {
 		return fmt.Sprintf("%s runs, but next is %q", in.name(), rec.Next.Node)
 	case !slices.Contains(st.Candidates, in.node):
 		return in.name() + " runs on a node that may not run it"
-	case !free && !st.best(in.node):
+	case !free && st.failsBackFrom(in.node):
 		return fmt.Sprintf("%s runs, but %v are candidates", in.name(), st.Candidates)
 	}
 	return ""

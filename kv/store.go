@@ -79,8 +79,10 @@ type Store struct {
 	events  stream
 	prefix  string // subject prefix of all keys
 
-	singletons, handovers, jobs, stamps, standbys sync.Map // key → the message that Watch has seen last
-	listed                                        sync.Map // like singletons, but only the present keys, with the times of their writes
+	singletons, handovers, jobs, stamps, standbys, settings sync.Map // key → the message that Watch has seen last
+
+	decodedSettings sync.Map // policy.App → decodedSettings
+	listed          sync.Map // like singletons, but only the present keys, with the times of their writes
 
 	batcher  batcher
 	cookies  atomic.Pointer[cookies]

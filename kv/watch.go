@@ -131,7 +131,7 @@ func (w *watch) load(ctx context.Context) error {
 			w.store.listed.Delete(key)
 		}
 	}
-	for _, watched := range []*sync.Map{&w.store.jobs, &w.store.stamps, &w.store.standbys} {
+	for _, watched := range []*sync.Map{&w.store.jobs, &w.store.stamps, &w.store.standbys, &w.store.settings} {
 		for key := range watched.Range { // the others must never seem absent
 			if _, found := snap.newest[key.(string)]; !found {
 				watched.Delete(key)
@@ -162,6 +162,9 @@ func (w *watch) add(v *policy.View, key string, m message) {
 	}
 	if isStandby(key) {
 		w.store.standbys.Store(key, m)
+	}
+	if isSettings(key) {
+		w.store.settings.Store(key, m)
 	}
 	if k, ok := keyOf(key); ok {
 		v.Records = append(v.Records, w.renewals.record(k, m))

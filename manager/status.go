@@ -117,6 +117,7 @@ func (r *reporter) status(ctx context.Context) status.Document {
 	if b := s.store.Opened(); b != nil {
 		recordOf = b.WatchedJob
 		doc.AddStandbys(b.WatchedStandby)
+		doc.AddSettings(b.WatchedSettings, policy.TimeOf(time.Now()))
 		doc.Singletons = candidate.Describe(b.WatchedSingletons(), policy.TimeOf(time.Now()))
 	}
 	doc.AddJobs(st.Specs, recordOf, policy.TimeOf(time.Now()))

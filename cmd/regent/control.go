@@ -57,6 +57,8 @@ it is started again on the best node of its list, for example when that node res
 }
 
 func (c *client) moveToNextBest(ctx context.Context, doc *status.Document, a *status.App, r service.Request) error {
+	doc = c.withFreshGroup(ctx, doc, a.Name)
+	a = cmp.Or(doc.FindApp(a.Name), a)
 	next := doc.Successor(a)
 	switch {
 	case a.Local():
@@ -66,6 +68,7 @@ func (c *client) moveToNextBest(ctx context.Context, doc *status.Document, a *st
 	case next == "":
 		return failure("takeover", "no other node can run %s", a.Name).withHint("to see why, run: regent why " + string(a.Name))
 	}
+	c.warnIfUnlike(doc, a.Name, next)
 	if err := c.ask(ctx, next, r, nil); err != nil {
 		return err
 	}
@@ -188,7 +191,9 @@ For a job, the command also ends the warning about its last failed, interrupted 
 
 If the cleanup of the app has failed on a node, that node runs the cleanup again.
 
-The nodes also forget that they have failed a rehearsal.`,
+The nodes also forget that they have failed a rehearsal.
+
+If the app's settings differ between the machines, the command accepts that as deliberate.`,
 		Example: `  regent reset myapp
   regent reset myapp --on regent@b`,
 	})
@@ -208,9 +213,13 @@ func (c *client) resetAll(ctx context.Context, doc *status.Document, a *status.A
 			warnf(c.command, "%s is not up, so the app is not reset there", n)
 		}
 	}
+	doc = c.withFreshGroup(ctx, doc, a.Name)
 	done, err := c.askAll(ctx, nodes, r)
 	for _, n := range done {
 		err = cmp.Or(err, printf(c.command, "%s reset at %s\n", r.App, n))
+	}
+	if err == nil {
+		err = printf(c.command, "%s", acceptedText(doc.FindApp(a.Name)))
 	}
 	if err == nil && a.State == status.AppStopped {
 		return printf(c.command, "%s is stopped. To start it, run: regent start %[1]s\n", r.App)

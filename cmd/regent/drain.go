@@ -44,10 +44,13 @@ The command moves the other apps, names the one that stays, and exits with 1.`,
   regent drain regent@a --for 2h --reason "new disk"`,
 		PreRunE: cobra.MatchAll(readNode(&r), readDuration(&r, &duration)),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if dryRun {
-				return t.runWithStatus(func(_ context.Context, _ *client, doc *status.Document) error { return printDrainPlan(cmd, doc, r) })
-			}
-			return t.runWithStatus(func(ctx context.Context, c *client, doc *status.Document) error { return c.drain(ctx, doc, r) })
+			return t.runWithStatus(func(ctx context.Context, c *client, doc *status.Document) error {
+				c.warnBeforeDrain(ctx, doc, r.Node)
+				if dryRun {
+					return printDrainPlan(cmd, doc, r)
+				}
+				return c.drain(ctx, doc, r)
+			})
 		},
 	}
 	fs := cmd.Flags()

@@ -47,6 +47,7 @@ func (f *requestFlags) send(r service.Request, doneText string) error {
 			if err := refuseForOlderNode(doc.FindApp(r.App), f.node); err != nil {
 				return err
 			}
+			c.warnIfUnlike(c.withFreshGroup(ctx, doc, r.App), r.App, f.node)
 			lag = lagText(doc.FindApp(r.App), f.node)
 		}
 		if err := c.ask(ctx, f.node, r, nil); err != nil {

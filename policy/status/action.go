@@ -147,6 +147,7 @@ func (d *Document) previewTakeover(p *Preview, a *App, to node.Name) {
 		} else if a.Node != "" && d.Copier(a) == trouble.ByRegent {
 			p.add("the data is copied to %s before the stop, and the rest after it. If that fails, %s stays on %s", to, a.Name, a.Node)
 		}
+		p.Steps = append(p.Steps, d.UnlikeLinesOfGroup(a, to)...)
 		for _, job := range d.followersOf(a) {
 			p.add("the job %s moves too. A run that is under way may finish first", job.Name)
 		}

@@ -341,6 +341,8 @@ type App struct {
 	What        *standby.What `json:"what,omitempty"` // nil: no node has told
 	Differences []Difference  `json:"differences,omitempty"`
 
+	Settings []SettingsDifference `json:"settings,omitempty"`
+
 	Survival Survival `json:"survives,omitzero"`
 
 	Rehearsing     bool           `json:"rehearsing,omitempty"`

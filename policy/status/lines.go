@@ -37,7 +37,7 @@ func (d *Document) RehearsalLines(a *App) []string {
 
 // DifferenceLines returns a sentence for each difference, and one for all that a standby lacks.
 func (a *App) DifferenceLines() []string {
-	return a.linesOf(new(Document).appTroubles(a).Of(trouble.StandbyLacks, trouble.StandbyDiffers))
+	return a.linesOf(new(Document).appTroubles(a).Of(trouble.StandbyLacks, trouble.SettingsDiffer, trouble.StandbyDiffers))
 }
 
 // ConditionLines returns what the app's checks have found, and what the app says about itself.

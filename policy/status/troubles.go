@@ -53,6 +53,7 @@ func (d *Document) appTroubles(a *App) trouble.List {
 	f.localCopies(a)
 	f.ended(a)
 	f.differences(a)
+	f.settings(a)
 	f.rehearsals(a)
 	f.copies(a)
 	f.unableStandbys(a)

@@ -69,6 +69,7 @@ var messages = map[string]string{
 	"record notify":                    "policy/notice Cursor",
 	"record permit":                    "policy PermitRecord",
 	"record run, drain, pause, forget": "policy Order",
+	"record settings":                  "internal/policy/standby Settings",
 	"record standby":                   "internal/policy/standby Record",
 	"record term":                      "kv termRecord",
 	"record singleton":                 "policy/candidate Record",

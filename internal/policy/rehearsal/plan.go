@@ -175,12 +175,11 @@ func Differences(d *status.Document, group []policy.App, n node.Name) (notes []s
 		if a == nil {
 			continue
 		}
-		for _, difference := range a.Differences {
-			if text := a.DifferenceText(difference); difference.Node == n && len(group) > 1 {
-				notes = append(notes, fmt.Sprintf("%s: %s", name, text))
-			} else if difference.Node == n {
-				notes = append(notes, text)
+		for _, text := range a.UnlikeLines(n) {
+			if len(group) > 1 {
+				text = fmt.Sprintf("%s: %s", name, text)
 			}
+			notes = append(notes, text)
 		}
 	}
 	return notes

@@ -1,5 +1,5 @@
 // Package standby says what is known about an app on its nodes without a failover: what it is, where the nodes differ,
-// whether its ports answer from outside, and how its rehearsals have ended. No decision of the protocol uses these facts.
+// whether its ports answer from outside, and how its rehearsals have ended. The safety of the protocol needs none of these facts.
 package standby
 
 import (

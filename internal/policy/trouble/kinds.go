@@ -58,6 +58,7 @@ const (
 	CandidateUnable Kind = "candidate_unable"
 	StandbyLacks    Kind = "standby_lacks"
 	StandbyDiffers  Kind = "standby_differs"
+	SettingsDiffer  Kind = "settings_differ"
 	RehearsalFailed Kind = "rehearsal_failed"
 	NoFailover      Kind = "no_failover"
 )
@@ -164,6 +165,7 @@ var Table = []Row{
 	{Kind: StandbyUnable, Level: Degraded, Alert: "RegentStandbyUnable", Meaning: "a standby is up, but could not take an app over"},
 	{Kind: CandidateUnable, Level: Degraded, Meaning: "a standby under `regent run` could not take over"},
 	{Kind: StandbyLacks, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "a standby lacks something that the app has on its owner"},
+	{Kind: SettingsDiffer, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "a change of an app's settings has not reached all machines within five minutes"},
 	{Kind: StandbyDiffers, Level: Notice, Topic: appsOfNode, Meaning: "a part of an app differs between a standby and the owner"},
 	{Kind: RehearsalFailed, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "a standby has failed its last rehearsal"},
 	{Kind: NoFailover, Level: Notice, Meaning: "no standby can run an app, or an app that it needs does not run"},

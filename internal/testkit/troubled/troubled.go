@@ -141,6 +141,9 @@ var examples = map[trouble.Kind]func(cluster){
 	trouble.StandbyLacks: func(c cluster) {
 		c.web.Differences = []status.Difference{{Node: "n2@h", Name: "file /etc/web", Lacks: true}}
 	},
+	trouble.SettingsDiffer: func(c cluster) {
+		c.web.Settings = []status.SettingsDifference{{Node: "n2@h", State: status.SettingsOverdue, Names: []string{"file /etc/web"}, ChangedOn: []node.Name{"n1@h"}}}
+	},
 	trouble.StandbyDiffers:  func(c cluster) { c.web.Differences = []status.Difference{{Node: "n2@h", Name: "program"}} },
 	trouble.RehearsalFailed: func(c cluster) { c.standby.Rehearsal = &standby.Result{Failure: "it has crashed"} },
 	trouble.NoFailover:      func(c cluster) { c.standby.Standing = status.StandingDenied },

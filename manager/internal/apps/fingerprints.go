@@ -2,6 +2,10 @@ package apps
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"os"
 	"slices"
 	"time"
 
@@ -37,6 +41,7 @@ func (r *Reloader) fingerprint(name policy.App, define func(*config.Config, conf
 	if app, ok := c.App(name); ok {
 		all = workload.Of(define(c, *app)).Fingerprints(&r.Runners.sums)
 		if app.Compose != "" { // viewers could otherwise guess the passwords of .env
+			r.Runners.unkeyed.Store(name, slices.Clone(all))
 			keyed := r.Roster.Keys.Get().Hasher()
 			for i := range all {
 				if all[i].Sum != "" {
@@ -49,4 +54,33 @@ func (r *Reloader) fingerprint(name policy.App, define func(*config.Config, conf
 	if told, _ := old.(standby.Fingerprints); !slices.Equal(told, all) {
 		r.Agent.Post(machine.Fingerprinted{App: name, All: all})
 	}
+}
+
+// Settings returns the sums of a unit's settings, or those of a project's last fingerprints. It may hang.
+func (r *Reloader) Settings(name policy.App) (_ standby.Look, ok bool) {
+	c := r.Agent.Config()
+	app, ok := c.App(name)
+	if !ok {
+		return standby.Look{}, false
+	}
+	finder, _ := r.Runners.finders.LoadOrStore(name, &workload.SettingsFinder{})
+	last, _ := r.Runners.unkeyed.Load(name)
+	fingerprints, _ := last.(standby.Fingerprints)
+	look, ok := workload.Of(r.Runners.routine(c, *app)).Settings(finder.(*workload.SettingsFinder), fingerprints)
+	keys := r.Roster.Keys.Get()
+	keyed := keys.Hasher() // viewers could otherwise guess a password
+	for setting, sum := range look.Sums {
+		if sum != standby.Unreadable {
+			look.Sums[setting] = keyed(string(name) + "\x00" + setting + "\x00" + sum)
+		}
+	}
+	look.Cookie, look.Source = keys.Fingerprint(), sourceOf(app)
+	return look, ok
+}
+
+// sourceOf has no key, because it must outlast the cookie. It changes when the machine is installed anew.
+func sourceOf(app *config.App) string {
+	machineID, _ := os.ReadFile("/etc/machine-id") // a container may have none
+	sum := sha256.Sum256(fmt.Appendln(machineID, "regent", app.Unit, app.Compose))
+	return hex.EncodeToString(sum[:8])
 }

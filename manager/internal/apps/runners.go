@@ -137,6 +137,8 @@ type Runners struct {
 	suspects     suspects
 	sums         workload.FileSums
 	fingerprints sync.Map // policy.App → the standby.Fingerprints that the state machine has
+	unkeyed      sync.Map // policy.App → the same, of a project and without the key
+	finders      sync.Map // policy.App → *workload.SettingsFinder
 }
 
 // New makes a runner for each app, and starts the pool of idle processes.

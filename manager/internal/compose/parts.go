@@ -84,6 +84,16 @@ func (m Model) fingerprints(onDisk, mayCome func(file string) bool) (all standby
 	return all
 }
 
+// SourceOf returns the file that a fingerprint of the project stands for. What the containers write into a directory is no setting.
+func SourceOf(f standby.Fingerprint, projectFile string) (file string, isSetting bool) {
+	if file, isMounted := strings.CutPrefix(f.Name, "mounted path "); isMounted {
+		return file, true
+	} else if strings.HasPrefix(f.Name, "image ") {
+		return "/", true // no copy brings it
+	}
+	return projectFile, !strings.HasPrefix(f.Name, "content of ")
+}
+
 // ofHost matches the files that each machine has in its own version.
 var ofHost = regexp.MustCompile(`^/etc/(hosts|hostname|resolv\.conf|passwd|group|os-release)$`)
 

@@ -72,7 +72,7 @@ func (s *Standbys) plan(ctx context.Context, name policy.App, r rehearsal.Reques
 		if _, why := l.inspectStandby(ctx); why != "" {
 			return rehearsal.Row{Node: n, Result: rehearsal.Skipped, Cause: why}
 		}
-		return rehearsal.Row{Node: n, Result: rehearsal.Planned, Notes: append(rehearsal.Differences(s.view(), l.group, n), rehearsal.Aftermath(l.app, n)...)}
+		return rehearsal.Row{Node: n, Result: rehearsal.Planned, Notes: append(rehearsal.Differences(s.viewWithSettings(), l.group, n), rehearsal.Aftermath(l.app, n)...)}
 	})}, nil
 }
 
@@ -348,7 +348,7 @@ func (l *lead) conclude(out rehearsal.Leg, result standby.Result) {
 			l.row.Result, l.row.Cause = rehearsal.Interrupted, "somebody has moved the app"
 		}
 	}
-	l.row.Cause, l.row.Notes = cmp.Or(result.Failure, l.row.Cause), append(rehearsal.Differences(l.view(), l.group, out.To), l.row.Notes...)
+	l.row.Cause, l.row.Notes = cmp.Or(result.Failure, l.row.Cause), append(rehearsal.Differences(l.viewWithSettings(), l.group, out.To), l.row.Notes...)
 	if l.row.Result != rehearsal.Interrupted {
 		l.note(out.To, result)
 	}

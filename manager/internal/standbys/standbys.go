@@ -42,6 +42,7 @@ type Standbys struct {
 	Settings
 	life    context.Context
 	leading sync.Map // the first apps of the groups whose rehearsal this node leads
+	reports sync.Map // policy.App → *report
 }
 
 // New returns a node's Standbys. The context must end when the node stops.
@@ -88,11 +89,14 @@ func (s *Standbys) WhyNotTakeOver(app policy.App) string {
 	return ""
 }
 
-// Reset forgets that this node has failed a rehearsal of the app.
+// Reset forgets that this node has failed a rehearsal of the app, and accepts the settings in which it differs.
 func (s *Standbys) Reset(ctx context.Context, app policy.App) error {
 	a := s.view().FindApp(app)
-	if a == nil || s.record(rehearsal.Group(a)[0]).Results[s.Self].Failure == "" {
+	if a == nil {
 		return nil
+	}
+	if err := s.acceptSettings(ctx, a); err != nil || s.record(rehearsal.Group(a)[0]).Results[s.Self].Failure == "" {
+		return err
 	}
 	return s.change(ctx, rehearsal.Group(a)[0], func(r standby.Record) standby.Record { return r.WithoutFailure(s.Self) })
 }

@@ -56,7 +56,11 @@ func (s *Standbys) examine(ctx context.Context, group []policy.App) rehearsal.In
 }
 
 func (s *Standbys) fingerprint(ctx context.Context, group []policy.App) {
-	async.ReceiveWithin(ctx, async.Go(func() { async.Each(group, func(_ int, app policy.App) { s.Apps.Fingerprint(app) }) }), diskMax)
+	look := func(_ int, app policy.App) {
+		s.Apps.Fingerprint(app)
+		s.reportSettings(s.life, app)
+	}
+	async.ReceiveWithin(ctx, async.Go(func() { async.Each(group, look) }), diskMax)
 }
 
 func (s *Standbys) checked(group []policy.App) (withHealthCheck []policy.App) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/policy/appdata"
+	"github.com/regent/regent/manager/internal/etc"
 	"github.com/regent/regent/manager/internal/systemd"
 )
 
@@ -35,6 +36,8 @@ func IsOneshot(string, time.Duration) bool { return false }
 func StartTime(context.Context, string) (time.Duration, bool) { return 0, false }
 
 func MayRun(string) bool { return false }
+
+func Describe(string) (etc.Service, bool) { return etc.Service{}, false }
 
 func Program(string) string { return "" }
 

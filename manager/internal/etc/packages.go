@@ -1,0 +1,167 @@
+package etc
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+// Which paths in /etc belong to the packages of a service?
+
+// manager is a package manager. Each query takes one more argument.
+type manager struct {
+	program   string
+	databases []string // one of them changes with each installation
+	rootFlag  string
+
+	owner, needs, files []string
+}
+
+var managers = []manager{
+	{
+		program: "dpkg-query", databases: []string{"/var/lib/dpkg/status"}, rootFlag: "--admindir=%s/var/lib/dpkg",
+		owner: []string{"--search"}, needs: []string{"--show", "--showformat=${Essential}|${Depends}"}, files: []string{"--listfiles"},
+	},
+	{
+		program: "rpm", databases: []string{"/var/lib/rpm/rpmdb.sqlite", "/var/lib/rpm/Packages", "/var/lib/rpm/Packages.db", "/usr/lib/sysimage/rpm/rpmdb.sqlite"}, rootFlag: "--dbpath=%s/var/lib/rpm",
+		owner: []string{"--query", `--queryformat=%{NAME}: \n`, "--file"}, needs: []string{"--query", "--requires"}, files: []string{"--query", "--list"},
+	},
+}
+
+// packages remembers the last answer of the package managers.
+type packages struct {
+	question string
+	paths    []string
+}
+
+// asking keeps thirty units from starting thirty queries at once.
+var asking sync.Mutex
+
+// settings returns the paths of the packages that own the files.
+func (p *packages) settings(root string, files []string) (_ []string, ok bool) {
+	if isDpkgAtWork(root) {
+		return nil, false
+	}
+	question, present := fmt.Sprint(files), []manager{}
+	for _, m := range managers {
+		if state := m.state(root); state != "" {
+			question += state
+			present = append(present, m)
+		}
+	}
+	if question == p.question {
+		return p.paths, true
+	}
+	asking.Lock()
+	defer asking.Unlock()
+	var paths []string
+	for _, m := range present {
+		q := query{manager: m, root: root}
+		paths = append(paths, q.settings(files)...)
+		if q.failed {
+			return nil, false
+		}
+	}
+	slices.Sort(paths)
+	p.question, p.paths = question, slices.Compact(paths)
+	return p.paths, true
+}
+
+// isDpkgAtWork keeps half an installation out of the baseline. A dpkg that was killed leaves its journal for good.
+func isDpkgAtWork(root string) bool {
+	journal, err := os.Stat(root + "/var/lib/dpkg/updates/tmp.i")
+	return err == nil && time.Since(journal.ModTime()) < 10*time.Minute
+}
+
+// state is empty if the machine does not use this manager.
+func (m manager) state(root string) string {
+	for _, file := range m.databases {
+		if info, err := os.Stat(root + file); err == nil {
+			return fmt.Sprint(info.Size(), info.ModTime().UnixNano())
+		}
+	}
+	return ""
+}
+
+// query is one round of questions to a manager.
+type query struct {
+	manager
+	root   string
+	failed bool
+}
+
+// ask returns "" for an unknown file or package.
+func (q *query) ask(args []string, about string) string {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	if q.root != "" {
+		args = append([]string{fmt.Sprintf(q.rootFlag, q.root)}, args...)
+	}
+	cmd := exec.CommandContext(ctx, q.program, slices.Concat(args, []string{about})...)
+	cmd.Env = append(os.Environ(), "LC_ALL=C")
+	out, err := cmd.Output()
+	if err == nil {
+		return string(out)
+	}
+	exit, ran := errors.AsType[*exec.ExitError](err)
+	isAnswer := ran && exit.Exited() || errors.Is(err, exec.ErrNotFound)
+	q.failed = q.failed || !isAnswer
+	return ""
+}
+
+var (
+	ownerLine   = regexp.MustCompile(`(?m)^([\w+.-]+)(?::\w+)?[:,] `)
+	packageName = regexp.MustCompile(`\w[\w+.-]*`)
+)
+
+// tools are the packages whose programs only start a service. dpkg calls most of them essential.
+var tools = []string{"bash", "coreutils", "util-linux", "systemd", "sudo", "podman", "docker.io", "docker-ce-cli"}
+
+// settings also follows the dependencies with the same stem, because a distribution splits a service into several packages.
+func (q *query) settings(files []string) (paths []string) {
+	var names []string
+	add := func(name string) {
+		if !slices.Contains(names, name) && !slices.Contains(tools, name) {
+			names = append(names, name)
+		}
+	}
+	for _, file := range files {
+		if name := q.ownerOf(file); name != "" {
+			add(name)
+		}
+	}
+	for i := 0; i < len(names); i++ { // the list grows
+		needs := q.ask(q.needs, names[i])
+		if strings.HasPrefix(needs, "yes|") {
+			continue
+		}
+		for _, needed := range packageName.FindAllString(needs, -1) {
+			if stemOf(needed) == stemOf(names[i]) {
+				add(needed)
+			}
+		}
+		paths = append(paths, settingsOfPackage(names[i], strings.Split(q.ask(q.files, names[i]), "\n"))...)
+	}
+	return paths
+}
+
+// ownerOf tries both names of a file, because /lib is a link to /usr/lib.
+func (q *query) ownerOf(file string) string {
+	other, inUsr := strings.CutPrefix(file, "/usr")
+	if !inUsr {
+		other = "/usr" + file
+	}
+	for _, name := range []string{file, other} {
+		if found := ownerLine.FindStringSubmatch(q.ask(q.owner, name)); found != nil {
+			return found[1]
+		}
+	}
+	return ""
+}

@@ -1,0 +1,166 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/regent/regent/internal/policy/standby"
+	"github.com/regent/regent/internal/policy/trouble"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
+)
+
+// Which settings differ between an app's owner and its standbys?
+
+// SettingsDifference has the settings of one standby that differ from the owner's in the same way.
+type SettingsDifference struct {
+	Node      node.Name     `json:"node"`
+	State     SettingsState `json:"state"`
+	Names     []string      `json:"names"`          // such as "file /etc/redis/redis.conf"
+	More      int           `json:"more,omitempty"` // how many Names leaves out
+	ChangedOn []node.Name   `json:"changed_on,omitempty"`
+	Due       policy.Time   `json:"due,omitempty"` // when the first of the changes fails the check
+}
+
+// SettingsState says how much a difference counts.
+type SettingsState string
+
+// The states.
+const (
+	SettingsOverdue  SettingsState = "overdue"  // a change has not reached all machines in time
+	SettingsChanged  SettingsState = "changed"  // it still may
+	SettingsBaseline SettingsState = "baseline" // each machine has had its own version from the beginning
+	SettingsAccepted SettingsState = "accepted" // by "regent reset"
+)
+
+const settingsNamesMax = 8
+
+// AddSettings completes the apps from the records of their settings.
+func (d *Document) AddSettings(recordOf func(policy.App) *standby.Settings, now policy.Time) {
+	for i := range d.Apps {
+		a := &d.Apps[i]
+		if a.Node == "" || len(a.Candidates) < 2 {
+			continue
+		}
+		record := recordOf(a.Name)
+		for _, c := range a.Candidates {
+			for _, u := range d.CompareSettings(record, c.Node, a.Node) {
+				a.addUnlikeness(c.Node, u, now)
+			}
+		}
+	}
+}
+
+// CompareSettings is like Settings.Compare. It ignores the last report of a node that runs another release since then.
+func (d *Document) CompareSettings(r *standby.Settings, on, owner node.Name) []standby.Unlikeness {
+	all := r.Compare(on, owner)
+	isOutdated := func(n node.Name) bool {
+		version := d.FindNode(n).Version
+		return version != "" && version != r.Nodes[n].Version
+	}
+	if len(all) == 0 || isOutdated(on) || isOutdated(owner) {
+		return nil
+	}
+	return all
+}
+
+func stateOfSetting(u standby.Unlikeness, now policy.Time) SettingsState {
+	switch {
+	case u.Accepted:
+		return SettingsAccepted
+	case len(u.ChangedOn) == 0:
+		return SettingsBaseline
+	case now < u.Due:
+		return SettingsChanged
+	}
+	return SettingsOverdue
+}
+
+func (a *App) addUnlikeness(n node.Name, u standby.Unlikeness, now policy.Time) {
+	state := stateOfSetting(u, now)
+	// The heartbeats tell a project's differences too. Each must appear once.
+	if i := slices.IndexFunc(a.Differences, func(d Difference) bool { return d.Node == n && d.Name == u.Name }); i >= 0 {
+		if a.Differences[i].Lacks || state == SettingsBaseline {
+			return
+		}
+		a.Differences = slices.Concat(a.Differences[:i], a.Differences[i+1:])
+	}
+	i := slices.IndexFunc(a.Settings, func(s SettingsDifference) bool {
+		return s.Node == n && s.State == state && slices.Equal(s.ChangedOn, u.ChangedOn)
+	})
+	if i < 0 {
+		i = len(a.Settings)
+		a.Settings = append(a.Settings, SettingsDifference{Node: n, State: state, ChangedOn: u.ChangedOn, Due: u.Due})
+	}
+	s := &a.Settings[i]
+	s.Due = min(s.Due, u.Due)
+	if len(s.Names) < settingsNamesMax {
+		s.Names = append(s.Names, u.Name)
+	} else {
+		s.More++
+	}
+}
+
+// SettingsText returns a sentence about one of the app's differences.
+func (a *App) SettingsText(s SettingsDifference) string {
+	names, verb := Join(s.Names, ", the "), "differs from that"
+	if s.More > 0 {
+		names += fmt.Sprintf(" and %d more", s.More)
+	}
+	if len(s.Names) > 1 {
+		verb = "differ from those"
+	}
+	text := fmt.Sprintf("the %s on %s %s on %s", names, s.Node, verb, a.Node)
+	if s.State == SettingsAccepted {
+		text += ", which was accepted"
+	} else if len(s.ChangedOn) > 0 {
+		text += ", after a change on " + Join(s.ChangedOn, " and ")
+	}
+	return OneLine(text)
+}
+
+// UnlikeLines returns a sentence for all that a standby has differently from the owner, also if that is no trouble.
+func (a *App) UnlikeLines(n node.Name) (lines []string) {
+	for _, d := range a.Differences {
+		if d.Node == n {
+			lines = append(lines, a.DifferenceText(d))
+		}
+	}
+	for _, s := range a.Settings {
+		if s.Node == n {
+			lines = append(lines, a.SettingsText(s))
+		}
+	}
+	return lines
+}
+
+// UnlikeLinesOfGroup is like UnlikeLines, for the app's whole group. Each sentence begins with its app.
+func (d *Document) UnlikeLinesOfGroup(a *App, n node.Name) (lines []string) {
+	for _, name := range a.group() {
+		if member := d.FindApp(name); member != nil {
+			for _, line := range member.UnlikeLines(n) {
+				lines = append(lines, fmt.Sprintf("%s: %s", name, line))
+			}
+		}
+	}
+	return lines
+}
+
+func (f *finder) settings(a *App) {
+	accept := "If the difference is deliberate, run: regent reset " + string(a.Name)
+	const toCopy = "Copy the change to all machines, or add the directory to the key data. "
+	for _, s := range a.Settings {
+		t := trouble.Trouble{Kind: trouble.StandbyDiffers, App: a.Name, Node: s.Node, Text: fmt.Sprintf("%s: %s", a.Name, a.SettingsText(s))}
+		switch s.State {
+		case SettingsAccepted:
+			continue
+		case SettingsOverdue:
+			t.Kind, t.Advice = trouble.SettingsDiffer, toCopy+accept
+		case SettingsChanged:
+			t.Advice = fmt.Sprintf("The check fails %.0f minutes after the change, at %s. %s%s", standby.SettingsGrace.Minutes(), f.TimeText(s.Due), toCopy, accept)
+		default:
+			t.Advice = "Each machine has its own version, which is normal for keys and host names. " + accept
+		}
+		f.add(t)
+	}
+}

@@ -1,0 +1,43 @@
+package status
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/regent/regent/internal/policy/standby"
+	"github.com/regent/regent/internal/policy/trouble"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
+)
+
+func TestAChangeOfTheSettingsFailsTheCheckAfterItsGrace(t *testing.T) {
+	const a, b, changedAt = "n1@a", "n2@b", policy.Time(1000)
+	var record standby.Settings
+	look := func(n node.Name, sum string) {
+		record = record.WithLook(n, standby.Look{Reporter: standby.Reporter{Version: "2"}, Sums: map[string]string{"variable KEY of .env": sum}}, []node.Name{a, b}, changedAt)
+	}
+	expect := func(now policy.Time, version string, level trouble.Level, words string) {
+		t.Helper()
+		d := Document{Nodes: []Node{{Name: a, Version: "2"}, {Name: b, Version: version}}, Apps: []App{{
+			Name: "web", Node: a, Candidates: []Candidate{{Node: a}, {Node: b}}, Differences: []Difference{{Node: b, Name: "variable KEY of .env"}},
+		}}}
+		d.AddSettings(func(policy.App) *standby.Settings { return &record }, now)
+		found := d.Troubles().Of(trouble.SettingsDiffer, trouble.StandbyDiffers)
+		if text := strings.Join(found.Sentences(), "\n"); found.Worst() != level || len(found) > 1 || !strings.Contains(text, words) {
+			t.Errorf("got %s %q, want %s %q", found.Worst(), text, level, words)
+		}
+		if lines := d.Apps[0].UnlikeLines(b); len(lines) != 1 || !strings.Contains(lines[0], "KEY") {
+			t.Errorf("a move names %q", lines)
+		}
+	}
+	due := changedAt.Add(standby.SettingsGrace)
+	look(a, "1")
+	look(b, "2")
+	expect(due, "2", trouble.Notice, "the variable KEY of .env on n2@b differs from that on n1@a")
+	look(a, "3")
+	expect(due-1, "2", trouble.Notice, "after a change on n1@a. The check fails 5 minutes after the change")
+	expect(due, "2", trouble.Degraded, "Copy the change to all machines, or add the directory to the key data")
+	expect(due, "1", trouble.Notice, "differs") // that release does not report
+	record = record.WithAccepted(b)
+	expect(due, "2", "", "")
+}

@@ -17,7 +17,8 @@ func TestOnlyAWriteLockCounts(t *testing.T) {
 		if err := unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: kind}); err != nil {
 			t.Fatal(err)
 		}
-		locked, listed := isLocked(f.Name()), isListed(f.Name())
+		locked := isLocked(f.Name())
+		_, listed := listedLocker(f.Name())
 		if want := kind == unix.F_WRLCK; locked != want || listed != want {
 			t.Errorf("lock type %d: root finds %v, and other users find %v", kind, locked, listed)
 		}

@@ -16,4 +16,4 @@ func (Mark) End(func(pid int)) {}
 // Leftovers finds nothing.
 func Leftovers(string) []Leftover { return nil }
 
-func isLocked(string) bool { return false }
+func lockerOf(string) (int, bool) { return 0, false }

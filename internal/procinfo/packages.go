@@ -1,6 +1,7 @@
 package procinfo
 
 import (
+	"os"
 	"slices"
 	"time"
 
@@ -13,6 +14,31 @@ var locks = []string{"/var/lib/dpkg/lock-frontend", "/var/lib/dpkg/lock", "/var/
 
 // Installing reports whether dpkg, apt or rpm has its lock. It takes no lock itself, and blocks if /var hangs.
 func Installing() bool { return slices.ContainsFunc(locks, isLocked) }
+
+func isLocked(path string) bool {
+	_, locked := lockerOf(path)
+	return locked
+}
+
+// frontEnds hold the locks of dpkg also while they only download. The kernel shortens these names.
+var frontEnds = []string{"apt", "apt-get", "aptitude", "unattended-upgr", "packagekitd", "synaptic"}
+
+// betweenRuns is the longest gap between two runs of dpkg in one upgrade. Packages may be half installed in it.
+const betweenRuns = 10 * time.Second
+
+// Unpacking is like Installing, but false while apt only downloads or asks.
+func Unpacking() bool { return unpacking(locks, "/var/lib/dpkg/status", Name) }
+
+func unpacking(locks []string, dpkgStatus string, nameOf func(pid int) string) bool {
+	return slices.ContainsFunc(locks, func(path string) bool {
+		pid, locked := lockerOf(path)
+		if !locked || pid < 1 || !slices.Contains(frontEnds, nameOf(pid)) {
+			return locked
+		}
+		info, err := os.Stat(dpkgStatus)
+		return err == nil && time.Since(info.ModTime()).Abs() < betweenRuns
+	})
+}
 
 // looks lets a disk that hangs block only one thread.
 var looks singleflight.Group

@@ -83,6 +83,8 @@ func (k keeping) whyBehind(n node.Name) string {
 		return ""
 	case holders.Failure != "":
 		return fmt.Sprintf("%s can't send a copy of %s: %s", holder, a.App, holders.Error)
+	case theirs.Failure == appdata.Packaged:
+		return fmt.Sprintf("The copy of %s to %s waits, because dpkg or rpm is at work there. Try again when it has ended", a.App, n)
 	case theirs.Failure != "":
 		return fmt.Sprintf("The copy of %s to %s has failed: %s", a.App, n, theirs.Error)
 	case theirs.Rests:

@@ -47,6 +47,9 @@ func TestWhatTheStatusSaysAboutCopies(t *testing.T) {
 		{"a new standby", func(_ *App, b *Candidate) { b.Standing, b.Copy.Made = StandingNoData, 0 }, trouble.FirstCopy, "next whole copy"},
 		{"a full new standby", func(_ *App, b *Candidate) { b.Standing, b.Copy.Failure = StandingNoData, appdata.Full }, trouble.StandbyFull, "Free some space"},
 		{"a newer node's failure", func(_ *App, b *Candidate) { b.Copy.Failure = "other" }, trouble.CopyFails, "the copies to b@h fail"},
+		{"a short wait for dpkg", func(_ *App, b *Candidate) { b.Copy.Packages = true }, trouble.CopyWaits, "to b@h wait, because dpkg"},
+		{"a longer one", func(_ *App, b *Candidate) { b.Copy.Failure = appdata.Packaged }, trouble.CopyWaits, "to b@h wait, because dpkg"},
+		{"too long a one", func(_ *App, b *Candidate) { b.Copy.Failure, *b.LagMS = appdata.Packaged, 181e3 }, trouble.CopyOverdue, "because dpkg"},
 		{"another file", func(_ *App, b *Candidate) { b.Copy = appdata.CopyReport{} }, trouble.CopyKeyMissing, "b@h lacks the key"},
 		{"a boot", func(_ *App, b *Candidate) { *b = Candidate{Node: b.Node, Standing: StandingSyncing} }, "", "c@h is 10s old"},
 		{"files aside, and no key", func(web *App, b *Candidate) {

@@ -41,6 +41,12 @@ func (d *Document) copyTrouble(a *App, c Candidate) (t trouble.Trouble) {
 	case r.Failure == appdata.Shared:
 		t.Kind, t.Text = trouble.CopyShared, fmt.Sprintf("%s gets no copies: %s", c.Node, r.Error)
 		t.Advice = "Remove copy_every, or put all the data on each machine's own disk"
+	case r.Failure == appdata.Packaged, r.Packages && r.Failure == "" && !a.awaitsFirstCopy(c):
+		t.Kind, t.Text = trouble.CopyWaits, fmt.Sprintf("the copies to %s wait, because dpkg or rpm is at work there", c.Node)
+		t.Advice = "They go on by themselves when it has ended"
+		if c.Standing == StandingNoData || r.Failure != "" && d.isOverdue(a, c) {
+			t.Kind, t.Advice = trouble.CopyOverdue, "See whether it hangs, or waits for an answer"
+		}
 	case r.Failure != "":
 		t.Kind, t.Text = trouble.CopyFails, fmt.Sprintf("the copies to %s fail: %s", c.Node, r.Error)
 		t.Advice = "Fix the cause. The node tries again by itself"
@@ -52,17 +58,23 @@ func (d *Document) copyTrouble(a *App, c Candidate) (t trouble.Trouble) {
 		t.Kind, t.Text = trouble.FirstCopy, fmt.Sprintf("%s can't take over until it has a whole copy of the data", c.Node)
 		if r.Running {
 			t.Text += ": " + progressWords(r)
+		} else if r.Packages {
+			t.Text += ": that copy waits for dpkg or rpm"
 		}
 		t.Advice = "regent makes that copy by itself. " + toWatch
 	case r.Untried && a.Node != "":
 		t.Kind, t.Text = trouble.FirstCopy, fmt.Sprintf("%s can't take over until it has an instant of the database", c.Node)
 		t.Advice = "regent makes that copy by itself. " + toWatch
 	case r.KeepsOldInstant(): // blurredCopies names the cause
-	case c.hasCopyKey() && a.State == AppRunning && a.CopyRound.ID == 0 && c.Lag() > 2*d.longestInterval(a)+overdueSlack:
+	case c.hasCopyKey() && a.State == AppRunning && a.CopyRound.ID == 0 && d.isOverdue(a, c):
 		t.Kind, t.Text = trouble.CopyOverdue, fmt.Sprintf("the copy on %s is %s, but copy_every is %v", c.Node, trouble.Behind(c.Lag()), every)
 		t.Advice = "Check the disks and the network, or raise copy_bandwidth or copy_every"
 	}
 	return t
+}
+
+func (d *Document) isOverdue(a *App, c Candidate) bool {
+	return c.Lag() > 2*d.longestInterval(a)+overdueSlack
 }
 
 // hasLookedAtData is false for a node that has just booted, and so has not told of its copies yet.

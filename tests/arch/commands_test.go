@@ -23,7 +23,7 @@ var ranBy = map[string]string{
 	"docs/run.md":                 "TestDocumentedLines in tests/run",
 	"docs/quickstart.md":          "TestQuickstart in tests/integration",
 	"docs/operations.md":          "TestNight… in tests/external; see TestOperationsCommandsAreRun",
-	"docs/maintenance.md":         "TestNight… and the tests of voters in tests/external; TestTypedCommands in tests/integration; TestInstall in tests/install; tests/upgrade",
+	"docs/maintenance.md":         "TestNight… and the tests of voters in tests/external; TestTypedCommands in tests/integration; TestInstall and TestSettingsInData… in tests/install; tests/upgrade",
 	"docs/monitoring.md":          "TestNotify in tests/external; the service by tests/install",
 	"docs/nats.md":                "TestInstallOnThreeExternalServers in tests/install; TestOneServerBecomesThree in tests/external",
 	"docs/erlang.md":              "TestTypedCommands in tests/integration",

@@ -18,6 +18,8 @@ type CopyReport struct {
 	Bytes   int64 `json:"bytes,omitempty"`   // that it has received so far
 	Percent int   `json:"percent,omitempty"`
 
+	Packages bool `json:"packages,omitempty"` // the copy that is due waits a moment for dpkg or rpm
+
 	Failure Failure `json:"failure,omitempty"` // of the latest attempt
 	Error   string  `json:"error,omitempty"`   // the same for people
 	Rests   bool    `json:"rests,omitempty"`   // the last copy of a move has failed lately, so only a takeover command tries again
@@ -59,16 +61,20 @@ type Failure string
 
 // The failures. A newer node may send others.
 const (
-	NoRsync Failure = "no_rsync" // on this node; the holder says that too
-	Full    Failure = "full"
-	Shared  Failure = "shared" // the directory is the holder's own, so there is nothing to copy
-	Failed  Failure = "failed"
+	NoRsync  Failure = "no_rsync" // on this node; the holder says that too
+	Full     Failure = "full"
+	Shared   Failure = "shared"   // the directory is the holder's own, so there is nothing to copy
+	Packaged Failure = "packages" // see ErrPackages
+	Failed   Failure = "failed"
 )
 
 // FailureOf names the errors of these rules.
 func FailureOf(err error) Failure {
 	if errors.Is(err, ErrShared) {
 		return Shared
+	}
+	if errors.Is(err, ErrPackages) {
+		return Packaged
 	}
 	return Failed
 }

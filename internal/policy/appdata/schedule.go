@@ -122,6 +122,9 @@ func (s *Schedule) failed(now time.Duration, f Failure, cause string) {
 	}
 	s.failure, s.cause, s.done = f, cause, s.source.Round.ID
 	s.due = now + max(retryMin, min(s.source.Every, 4*(now-s.began)))
+	if f == Packaged { // the time went into the wait, and the next look is cheap
+		s.due = now + retryMin
+	}
 }
 
 // Fill completes a report.

@@ -75,6 +75,7 @@ const (
 	SetAside       Kind = "set_aside"
 	DatabaseCopies Kind = "database_copies"
 	CopyBlurred    Kind = "copy_blurred"
+	CopyWaits      Kind = "copy_waits"
 )
 
 // Remarks of nodes. Each has the value of its status.RemarkKind, and needs no other condition.
@@ -179,6 +180,7 @@ var Table = []Row{
 	{Kind: FirstCopy, Level: Degraded, Topic: appsOfNode, Meaning: "a standby has no usable copy yet, and one is under way"},
 	{Kind: SetAside, Level: Degraded, Topic: appsOfNode, Meaning: "a node has set files aside that a copy would have destroyed"},
 	{Kind: DatabaseCopies, Level: Degraded, Meaning: "a standby gets no instant of a database, so a failover would wait, or would start on an old instant"},
+	{Kind: CopyWaits, Level: Notice, Meaning: "the copies to a standby wait, because dpkg or rpm is at work there"},
 	{Kind: CopyBlurred, Level: Notice, Meaning: "a standby gets no instant of an app's data, so the files of its copy are from different moments"},
 
 	{Kind: Mount, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "the start of an app's unit mounts a disk that nothing unmounts"},

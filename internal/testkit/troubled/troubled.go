@@ -154,6 +154,7 @@ var examples = map[trouble.Kind]func(cluster){
 	trouble.CopyShared:     copied(appdata.CopyReport{Failure: appdata.Shared, Error: "/srv/www is shared"}),
 	trouble.SetAside:       copied(appdata.CopyReport{Aside: "/srv/aside", AsideCount: 1}),
 	trouble.DatabaseCopies: copied(appdata.CopyReport{Undecided: true, Database: appdata.Database{Kind: "SQLite", Path: "/srv/www/db"}}),
+	trouble.CopyWaits:      copied(appdata.CopyReport{Packages: true}),
 	trouble.CopyBlurred:    copied(appdata.CopyReport{Blur: "/srv/www/log keeps changing. Raise copy_pause"}),
 	trouble.CopyKeyMissing: func(c cluster) { c.standby.Copy.Every = policy.Duration(time.Minute) },
 	trouble.CopyOverdue: func(c cluster) {

@@ -141,7 +141,7 @@ func (r *Reloader) plan(c *config.Config) (config.Reload, error) {
 			return fmt.Errorf("%w: %w", config.ErrMachine, err)
 		}
 		return samehost.AwaitDisk(examineLimit(app), func() error {
-			problems := w.Problems()
+			problems := w.ProblemsAfterFirstCopy()
 			if len(problems) > 0 && slices.Contains([]string{"unit", "compose", "mount", "floating_ip", "copy_every"}, problems[0].Key) {
 				return fmt.Errorf("%w: %w", config.ErrMachine, problems.Err())
 			}
@@ -191,8 +191,23 @@ func (r *Reloader) CheckRestart(name policy.App) error {
 		}
 		def := r.Runners.definition(c, *app)
 		def.Runs = true
-		return samehost.AwaitDisk(examineLimit(*app), func() error { return workload.Of(def).Problems().Err() })
+		return awaitImages(*app, func() error {
+			return samehost.AwaitDisk(examineLimit(*app), func() error { return workload.Of(def).Problems().Err() })
+		})
 	})...)
+}
+
+// pullMax is how long a restart waits for an image.
+const pullMax = 20 * time.Second
+
+// awaitImages repeats check() while an image is missing that the app's check "eligible" pulls. So a restart may follow an edit at once.
+func awaitImages(app config.App, check func() error) error {
+	pulls := slices.Contains(strings.Fields(strings.Join(app.Checks.Eligible.Exec, " ")), "pull")
+	for began := time.Now(); ; time.Sleep(time.Second) {
+		if err := check(); !pulls || !errors.Is(err, workload.ErrNoImage) || time.Since(began) > pullMax {
+			return err
+		}
+	}
 }
 
 // Reload applies c, and waits for the restarts. If from is not nil, the node must still use that configuration.

@@ -3,9 +3,13 @@ package apps
 // What does "regent apply" say about the apps whose data regent copies?
 
 import (
+	"context"
 	"slices"
+	"strings"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager/internal/storage"
+	"github.com/regent/regent/manager/internal/workload"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
 )
@@ -21,11 +25,31 @@ func (r *Reloader) surveyCopies(files *config.Config) map[policy.App][]string {
 	}
 	noRsync := storage.CheckRsync()
 	all := map[policy.App][]string{}
-	for _, app := range copied {
-		all[app.Name] = []string{}
+	for i, notes := range async.Map(copied, func(app config.App) []string { return r.notesOnSettings(files, app) }) {
+		texts := []string{}
 		if noRsync != nil {
-			all[app.Name] = []string{"no copy of its data can be made: " + noRsync.Error()}
+			texts = append(texts, "no copy of its data can be made: "+noRsync.Error())
 		}
+		all[copied[i].Name] = append(texts, notes...)
 	}
 	return all
+}
+
+// notesOnSettings says what follows if the data has more than the app's own files.
+func (r *Reloader) notesOnSettings(files *config.Config, app config.App) []string {
+	def := r.Runners.definition(files, app)
+	var notes []string
+	done := async.Go(func() {
+		if workload.Of(def).AwaitsProject() {
+			notes = append(notes, app.Compose+" is missing, and must come with the first copy from a node that has it")
+		}
+		if dirs := storage.WithConffiles(context.Background(), def.DataPaths()); len(dirs) > 0 {
+			notes = append(notes, "a package has conffiles in "+strings.Join(dirs, " and ")+". Upgrade it first on the node that runs the app, "+
+				"without a drain, and then on the standbys. Otherwise the copies undo the new conffiles")
+		}
+	})
+	if !async.ReceiveWithin(context.Background(), done, searchMax) { // a disk may hang
+		return nil
+	}
+	return notes
 }

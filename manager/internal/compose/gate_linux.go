@@ -50,6 +50,8 @@ func (p App) cgroup(unit string) samehost.Cgroup {
 	return samehost.Cgroup(filepath.Join(systemd.CgroupRoot, "regent.slice", p.spec.Slice, unit))
 }
 
+func (p App) hasProcesses() bool { return !p.cgroup("").Empty() }
+
 // isTaken reports whether a node has ever taken the project on this machine.
 func (p App) isTaken() bool { return !disk.Missing(parentDropInOf(p.name)) }
 
@@ -126,7 +128,8 @@ func Release(ctx context.Context, name string) error {
 		_ = systemd.With(ctx, systemd.DisksDelay.Of(name), systemd.WorkMax, systemd.Conn.Dismiss)
 	}
 	samehost.Unit(name).Unseal()
-	err = cmp.Or(os.RemoveAll(inputDir.Of(name)), os.RemoveAll(reportOf(name)), os.RemoveAll(string(ledgerOf(name))), os.RemoveAll(sliceFileOf(name)), os.Remove(parentDropInOf(name)))
+	err = cmp.Or(os.RemoveAll(inputDir.Of(name)), os.RemoveAll(reportOf(name)), os.RemoveAll(string(ledgerOf(name))), os.RemoveAll(lastDirsOf(name)),
+		os.RemoveAll(sliceFileOf(name)), os.Remove(parentDropInOf(name)))
 	for _, path := range []string{filepath.Dir(parentDropInOf(name)), systemd.Gate.Of(name), systemd.Variables.Of(name), systemd.InUse.Of(name), ledgersDir} {
 		_ = os.Remove(path) // a directory stays if it has other files
 	}

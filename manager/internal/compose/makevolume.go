@@ -17,7 +17,7 @@ import (
 func (p App) MakeVolume(ctx context.Context, name config.Storage) error {
 	ctx, cancel := context.WithTimeout(ctx, systemd.WorkMax)
 	defer cancel()
-	in, err := p.spec.inventory(ctx)
+	in, err := p.spec.inventory(ctx, isNamed(name))
 	if err != nil {
 		return err
 	}

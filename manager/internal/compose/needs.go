@@ -24,6 +24,13 @@ import (
 	"github.com/regent/regent/policy"
 )
 
+// ErrNoImage matches the error for an image that this machine lacks.
+var ErrNoImage = errors.New("an image is missing")
+
+type noImage struct{ error }
+
+func (noImage) Is(target error) bool { return target == ErrNoImage }
+
 // findImages also notes what the images add to the services.
 func (m Model) findImages(ctx context.Context, d Daemon) error {
 	var errs []error
@@ -33,7 +40,7 @@ func (m Model) findImages(ctx context.Context, d Daemon) error {
 			verb = "build"
 		}
 		if err := d.get(ctx, "/images/"+m.imageOf(name)+"/json", &s.image); errors.Is(err, ErrNotFound) {
-			errs = append(errs, fmt.Errorf("the image %s of the service %s is missing. To get it, %s", m.imageOf(name), name, m.advice(verb+" "+name)))
+			errs = append(errs, noImage{fmt.Errorf("the image %s of the service %s is missing. To get it, %s", m.imageOf(name), name, m.advice(verb+" "+name))})
 		} else if err != nil {
 			return err
 		}

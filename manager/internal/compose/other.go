@@ -12,6 +12,8 @@ func (App) Check(bool) error { return systemd.CheckMachine() }
 
 func (App) MayRun() bool { return false }
 
+func (App) hasProcesses() bool { return false }
+
 func (App) Keep(context.Context, Keeper) {}
 
 func (StandIn) Run([]string, func(int, string)) {}

@@ -170,6 +170,7 @@ func (b backing) refuseStamp(name config.Storage) error {
 type Declared struct {
 	Data, Disposable []config.Storage
 	Mounts           []string // the paths of the disks that move with the app
+	File             string   // the project's own, whose directory may be data too
 	Moves            bool     // the app is distributed
 }
 
@@ -214,6 +215,7 @@ func (d Declared) gaps(all []store, look func(path string) place) (g Gaps) {
 			return found
 		}
 		dir := look(string(entry)).real
+		matches = d.File != "" && within(look(path.Dir(d.File)).real, dir)
 		ofSystem := config.Mount{Path: dir}.HidesSystem()
 		for name, at := range places {
 			covers := at.real == dir || !ofSystem && within(at.real, dir)

@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"time"
 
@@ -25,7 +26,8 @@ type inventory struct {
 	stores []store
 }
 
-func (p Project) inventory(ctx context.Context) (in inventory, err error) {
+// inventory needs the images only for the anonymous volumes. A named one must get its copies while an image is still on its way.
+func (p Project) inventory(ctx context.Context, onlyNamed bool) (in inventory, err error) {
 	if in.daemon, err = p.Connect(ctx); err != nil {
 		return in, err
 	}
@@ -36,7 +38,7 @@ func (p Project) inventory(ctx context.Context) (in inventory, err error) {
 	if in.model, err = p.load(ctx, in.daemon); err != nil {
 		return in, err
 	}
-	if err := in.model.findImages(ctx, in.daemon); err != nil {
+	if err := in.model.findImages(ctx, in.daemon); err != nil && !(onlyNamed && errors.Is(err, ErrNoImage)) {
 		return in, err
 	}
 	for key, r := range in.model.Volumes {
@@ -65,7 +67,7 @@ func (d Daemon) volume(ctx context.Context, name string) (_ backing, mountpoint 
 func (p App) Gaps(d Declared) (Gaps, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), systemd.WorkMax)
 	defer cancel()
-	in, err := p.spec.inventory(ctx)
+	in, err := p.spec.inventory(ctx, false)
 	if err != nil {
 		return Gaps{}, err
 	}
@@ -77,7 +79,7 @@ func (p App) Gaps(d Declared) (Gaps, error) {
 func (p App) CheckVolumes(names []config.Storage, hurry bool) (dirs []string, refusal error) {
 	ctx, cancel := context.WithTimeout(context.Background(), systemd.Patience(hurry))
 	defer cancel()
-	if in, err := p.spec.inventory(ctx); err == nil {
+	if in, err := p.spec.inventory(ctx, false); err == nil {
 		for _, name := range names {
 			s, err := stampable(in.stores, name)
 			if s.dir != "" {
@@ -145,16 +147,25 @@ func (v *Volume) Dir(ctx context.Context) (string, error) {
 	return v.dir, nil
 }
 
+// forget makes the next Dir read the files again.
+func (v *Volume) forget() {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.read, v.err = time.Time{}, nil
+}
+
+func isNamed(name config.Storage) bool { return !strings.Contains(string(name), ":") }
+
 // inventory is a routine look if the last one has succeeded. A start or a command has its own Volume, and so gets new answers.
 func (v *Volume) inventory(ctx context.Context) (inventory, error) {
 	if v.read.After(v.failed) {
 		p := v.project
 		p.routine = true
-		if in, err := p.inventory(ctx); err == nil {
+		if in, err := p.inventory(ctx, isNamed(v.name)); err == nil {
 			return in, nil
 		}
 	}
-	return v.project.inventory(ctx)
+	return v.project.inventory(ctx, isNamed(v.name))
 }
 
 func (v *Volume) find(ctx context.Context, reread bool) error {

@@ -33,6 +33,9 @@ type Copier struct {
 	replacing sync.Mutex    // keeps a look away from a commit
 	recovered atomic.Bool   // no commit is half done
 
+	packagesWait appdata.PackagesWait // the turn guards these two
+	isPackaged   *bool                // nil: nobody has asked since the package manager has begun
+
 	commitBegan atomic.Pointer[time.Time] // nil: none is under way
 	lastLook    atomic.Pointer[appdata.Report]
 

@@ -23,6 +23,7 @@ import (
 // Data is what this node's own file says about the data of an app.
 type Data struct {
 	Dirs       []Dir
+	Paths      []string // those of the Dirs that are no volumes
 	IsJob      bool
 	Every      time.Duration // 0: regent keeps no copies
 	Bandwidth  int64         // in bytes per second; 0: no limit
@@ -36,8 +37,9 @@ type Data struct {
 
 	KeepsNumbers func(context.Context) (bool, error) // do the owners of files keep their numbers, not their names?
 
-	MakeVolume func(context.Context, config.Storage) error
-	Check      func(path string) error // refuses a directory that must not be copied
+	HasProject  bool                        // one of the Paths has the files that describe the volumes
+	MakeVolumes func(context.Context) error // creates those that are missing
+	Check       func(path string) error     // refuses a directory that must not be copied
 }
 
 // StreamSettings say how a node reaches the others.
@@ -61,6 +63,8 @@ type Copies struct {
 	end  context.CancelFunc
 	born time.Time
 
+	packages packages
+
 	reloaded chan struct{}
 
 	mu       sync.Mutex
@@ -72,6 +76,7 @@ type Copies struct {
 // NewCopies does no I/O.
 func NewCopies(s CopiesSettings) *Copies {
 	c := &Copies{CopiesSettings: s, born: time.Now(), apps: map[policy.App]*Copier{}, reloaded: make(chan struct{}, 1)}
+	c.packages = machinePackages
 	c.cameras = map[policy.App]*dircopy.Camera{}
 	c.life, c.end = context.WithCancel(context.Background())
 	return c

@@ -13,7 +13,6 @@ import (
 	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/manager/internal/storage/internal/dircopy"
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/policy/config"
 )
 
 // attempt is the standby's end of one copy.
@@ -26,7 +25,10 @@ type attempt struct {
 	runsHere bool
 	cancel   context.CancelFunc
 
+	onlyPaths bool // the volumes can't be made yet
+
 	received, percent atomic.Int64
+	awaitsPackages    atomic.Bool
 
 	shown   appdata.CopyReport // the Copier's lock guards these two
 	shownAt time.Time
@@ -36,6 +38,9 @@ type attempt struct {
 const progressEvery = 2 * time.Second
 
 func (a *attempt) progress() appdata.CopyReport {
+	if a.awaitsPackages.Load() {
+		return appdata.CopyReport{Packages: true}
+	}
 	if a.source.Holder != "" && time.Since(a.shownAt) > progressEvery {
 		a.shown = appdata.CopyReport{Running: true, Bytes: a.received.Load(), Percent: int(a.percent.Load())}
 		a.shownAt = time.Now()
@@ -79,10 +84,7 @@ func (a *attempt) try(ctx context.Context) error {
 	if err := dircopy.Check(); err != nil {
 		return err
 	}
-	if err := a.makeVolumes(ctx, own); err != nil {
-		return err
-	}
-	return a.outcome(ctx, a.copy(ctx))
+	return a.outcome(ctx, a.besidePackages(ctx, a.copyWithVolumes))
 }
 
 func (a *attempt) outcome(ctx context.Context, failure error) error {
@@ -101,16 +103,21 @@ func (a *attempt) see(ctx context.Context) (Sight, appdata.Report, error) {
 	return own, appdata.Judge(own.Record, a.node.Self, own.Found), err
 }
 
-func (a *attempt) makeVolumes(ctx context.Context, own Sight) error {
-	for i, place := range own.Places {
-		if place.Info != nil {
-			continue
-		}
-		if err := a.data.MakeVolume(ctx, config.Storage(own.Found[i].Name)); err != nil {
-			return err
+// copyWithVolumes first fetches the project if its volumes can't be made without it, or without its repair.
+func (a *attempt) copyWithVolumes(ctx context.Context) error {
+	err := a.data.MakeVolumes(ctx)
+	if err != nil && a.data.HasProject {
+		a.onlyPaths = true
+		err = a.copy(ctx)
+		a.onlyPaths = false
+		if err == nil {
+			err = a.data.MakeVolumes(ctx)
 		}
 	}
-	return nil
+	if err != nil {
+		return err
+	}
+	return a.copy(ctx)
 }
 
 // triesMax limits the instants that one attempt fetches. Each has the files in its shadow that have spoiled the one before.
@@ -294,13 +301,19 @@ func (a *attempt) choose(ctx context.Context, o offer) (wanted choice, targets [
 	if err != nil {
 		return wanted, nil, err
 	}
+	isLeftOut := func(dir int) bool { return a.onlyPaths && own.Places[dir].Path == "" }
+	for i := range own.Found {
+		if isLeftOut(i) {
+			own.Found[i].Unreadable = ""
+		}
+	}
 	replacements, err := appdata.Replace(own.Record, a.node.Self, own.Found, o.Stamps)
 	if err != nil {
 		return wanted, nil, err
 	}
 	for i, r := range replacements {
 		place := own.Places[r.Dir]
-		if r.Needless || slices.Contains(o.Missing, i) {
+		if r.Needless || isLeftOut(r.Dir) || slices.Contains(o.Missing, i) {
 			continue
 		}
 		if place.Path == "" {
@@ -326,6 +339,9 @@ func (a *attempt) commit(ctx context.Context, got fetching) error {
 			return err
 		}
 		texts = append(texts, text)
+	}
+	if err := a.checkPackages(ctx); err != nil {
+		return err
 	}
 	err := a.replace(func() error {
 		if ctx.Err() != nil {

@@ -54,13 +54,13 @@ func (d Definition) except() appdata.Except {
 func (w Workload) Copied() storage.Data {
 	d := w.def
 	group, pauseMax := d.copiedTogether()
-	return storage.Data{
-		Dirs: w.VisibleData(), IsJob: d.Schedule.IsSet(), Except: d.except(),
+	return d.withCopiedVolumes(storage.Data{
+		Dirs: w.VisibleData(), Paths: d.DataPaths(), IsJob: d.Schedule.IsSet(), Except: d.except(),
 		Every: d.CopyEvery, Bandwidth: int64(d.CopyBandwidth), Databases: d.DatabaseCopies,
 		Group: group, PauseMax: pauseMax, InProcess: d.InGo != nil || d.GroupInGo,
 		NumericIDs: d.Compose != "", // the users of a container are not those of its machine
-		MakeVolume: w.MakeVolume, Check: d.checkCopied, KeepsNumbers: (&ownerRule{def: d}).keepsNumbers,
-	}
+		Check:      d.checkCopied, KeepsNumbers: (&ownerRule{def: d}).keepsNumbers,
+	})
 }
 
 // copiedTogether returns the apps whose data is in one instant, and the least of their pauses. A job is copied alone.

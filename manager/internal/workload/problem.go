@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/regent/regent/manager/internal/compose"
 	"github.com/regent/regent/manager/internal/lacks"
 	"github.com/regent/regent/manager/run/osproc"
 	"github.com/regent/regent/policy"
@@ -22,6 +23,9 @@ type Problem struct {
 
 	mountable bool // the file may lie on a mount that only the owner has
 }
+
+// ErrNoImage matches the problem of a project whose image this machine lacks.
+var ErrNoImage = compose.ErrNoImage
 
 // Problems are in the order of the parts: body, resources, checks.
 type Problems []Problem

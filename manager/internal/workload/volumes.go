@@ -3,12 +3,15 @@ package workload
 // The data of a Compose project: its volumes and bind mounts.
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
+	"os"
 	"slices"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/internal/policy/standby"
 	"github.com/regent/regent/manager/internal/compose"
 	"github.com/regent/regent/manager/internal/storage"
@@ -19,9 +22,18 @@ import (
 // volumeLocator finds a volume of the key "data". With d.Runs, it serves one instance. Otherwise the volume, or a file that
 // describes it, may be on a disk that only a start brings.
 func (d Definition) volumeLocator(name config.Storage) func(context.Context) (string, error) {
-	volume := d.project().Volume(name, d.Runs)
+	if d.Runs && d.CopyEvery > 0 { // the copies must find the directory that the instance has
+		return d.project().CopiedVolume(name, true).Dir
+	}
+	return d.locatorOf(d.project().Volume(name, d.Runs).Dir)
+}
+
+func (d Definition) locatorOf(find func(context.Context) (string, error)) func(context.Context) (string, error) {
 	return func(ctx context.Context) (string, error) {
-		dir, err := volume.Dir(ctx)
+		dir, err := find(ctx)
+		if d.comesWithFirstCopy(err) { // the project has never been here, and so its volumes are empty
+			return "", nil
+		}
 		file, hasPath := errors.AsType[*fs.PathError](err)
 		if !d.Runs && (d.onDisk(dir) || hasPath && (d.onDisk(file.Path) || d.groupMayMount() && belowMountPoint(file.Path))) {
 			return "", storage.ErrLate
@@ -57,18 +69,64 @@ func (d Definition) volumeProblems() Problems {
 	return unusableIf(d.checkAllCopied(dirs), "copy_every", "")
 }
 
-// MakeVolume creates a volume of the key "data" as compose would, if it is missing. It does nothing for a path.
-func (w Workload) MakeVolume(ctx context.Context, name config.Storage) error {
-	if !name.IsVolume() {
-		return nil
+// withCopiedVolumes lets the copies find and make the volumes, whatever state the project's files are in.
+func (d Definition) withCopiedVolumes(data storage.Data) storage.Data {
+	var volumes []*compose.CopiedVolume
+	for i, dir := range data.Dirs {
+		if name := config.Storage(dir.Name); name.IsVolume() && d.CopyEvery > 0 {
+			volume := d.project().CopiedVolume(name, false)
+			data.Dirs[i].Locate, volumes = d.locatorOf(volume.Dir), append(volumes, volume)
+		}
 	}
-	return w.def.project().MakeVolume(ctx, name)
+	data.HasProject = d.projectData() != ""
+	data.MakeVolumes = func(ctx context.Context) (err error) {
+		for _, volume := range volumes {
+			err = cmp.Or(err, volume.Make(ctx))
+		}
+		return err
+	}
+	return data
+}
+
+// projectData returns the directory of the key "data" whose copies bring the project's file, or "".
+func (d Definition) projectData() string {
+	for _, dir := range d.DataPaths() {
+		if d.Compose != "" && d.CopyEvery > 0 && appdata.Contains(dir, d.Compose) {
+			return dir
+		}
+	}
+	return ""
+}
+
+// DataPaths returns the key "data" without its volumes.
+func (d Definition) DataPaths() []string { return dirsOf(config.App{Data: d.Data}) }
+
+// comesWithFirstCopy reports whether err only misses a file of the project, on a machine that has nothing of it yet.
+func (d Definition) comesWithFirstCopy(err error) bool {
+	file, hasPath := errors.AsType[*fs.PathError](err)
+	dir := d.projectData()
+	if !hasPath || !errors.Is(file, fs.ErrNotExist) || dir == "" || !appdata.Contains(dir, file.Path) {
+		return false
+	}
+	entries, err := os.ReadDir(dir)
+	return err == nil && len(entries) == 0 || errors.Is(err, fs.ErrNotExist)
+}
+
+// ProblemsAfterFirstCopy is Problems for a machine that may first stand by. It leaves out what the first copy brings.
+func (w Workload) ProblemsAfterFirstCopy() Problems {
+	return slices.DeleteFunc(w.Problems(), func(p Problem) bool { return !w.def.Runs && w.def.comesWithFirstCopy(p.Err) })
+}
+
+// AwaitsProject reports whether this machine needs a first copy to have the project. It blocks if a disk hangs.
+func (w Workload) AwaitsProject() bool {
+	_, err := os.Stat(w.def.Compose)
+	return w.def.comesWithFirstCopy(err)
 }
 
 // StorageGaps compares the app's Compose project with its keys "mount", "data" and "disposable". It blocks if a disk hangs.
 func (w Workload) StorageGaps() (compose.Gaps, error) {
 	d := w.def
-	declared := compose.Declared{Data: d.Data, Disposable: d.Disposable}
+	declared := compose.Declared{Data: d.Data, Disposable: d.Disposable, File: d.Compose}
 	_, declared.Moves = d.Config.Spec(d.Name)
 	for _, m := range d.disksAtStart() {
 		declared.Mounts = append(declared.Mounts, m.Path)

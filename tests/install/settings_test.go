@@ -24,10 +24,11 @@ func (c *cluster) installAnew(t *testing.T) {
 	onHost(t, "sh", "-c", "apt-get install --yes --download-only --reinstall --no-install-recommends -o Debug::NoLocking=1 -o Dir::Cache::archives=$(realpath "+dir+") "+debianServices)
 	for _, m := range c.all {
 		m.asRoot(t, `printf '#!/bin/sh\nexit 101\n' >/usr/sbin/policy-rc.d; chmod +x /usr/sbin/policy-rc.d
-			systemd-run --unit=anew --remain-after-exit --setenv=DEBIAN_FRONTEND=noninteractive sh -c '
+			echo '
 				dpkg --purge --force-depends `+debianServices+`
 				rm -rf /etc/postgresql /var/lib/postgresql /var/lib/mysql /etc/ssl/*/ssl-cert-snakeoil.*
-				dpkg --unpack --force-depends /src/bin/debs/*.deb && dpkg --configure --pending'`)
+				dpkg --unpack --force-depends /src/bin/debs/*.deb && dpkg --configure --pending && postconf -e myhostname=$(uname -n).test' >anew
+			systemd-run --unit=anew --remain-after-exit --setenv=DEBIAN_FRONTEND=noninteractive sh $PWD/anew`)
 	}
 	for _, m := range c.all {
 		m.within(t, 10*time.Minute, "sudo systemctl show anew --value -p SubState | grep -v running")
@@ -95,7 +96,7 @@ func TestSettingsOfDebianServices(t *testing.T) {
 	contains(t, c.c.run(t, "sudo regent drain regent@a --dry-run; sudo regent rehearse web --dry-run"), differs)
 	contains(t, c.c.run(t, "sudo regent status --check; sudo regent status"), "all is well", fmt.Sprintf("The check fails %.0f minutes after the change", standby.SettingsGrace.Minutes()))
 	c.b.asRoot(t, "systemctl restart regent")
-	failure := c.c.within(t, standby.SettingsGrace+wait.Patience, "sudo regent status --check | grep -A 20 -B 20 'Copy the change' | grep -v 'The check fails' | grep /etc")
+	failure := c.c.within(t, standby.SettingsGrace+wait.Patience, "sudo regent status --check 2>&1 | grep -v ^notice: | grep /etc")
 	if contains(t, failure, differs); strings.Contains(failure, "\n") {
 		t.Errorf("there are false alarms:\n%s", failure)
 	}

@@ -62,7 +62,7 @@ func encodeHeartbeat(b machine.Heartbeat) ([]byte, error) {
 	var texts []*string
 	for i := range b.Apps {
 		a := &b.Apps[i]
-		texts = append(texts, &a.Error, &a.Crashes.Last.Reason, &a.StatusText, &a.Check, &a.Services)
+		texts = append(texts, &a.Error, &a.Crashes.Last.Reason, &a.StatusText, &a.Check, &a.Services, &a.AnnounceError)
 	}
 	policy.ShortenTexts(texts, appTextsMax)
 	data, err := marshalHeartbeat(b)
@@ -199,6 +199,7 @@ func sanitizeApps(in []machine.AppHeartbeat) (apps []machine.AppHeartbeat) {
 		inOrder := len(apps) == 0 || apps[len(apps)-1].App < a.App // senders sort, so this removes duplicates
 		if err == nil && inOrder && max(a.Epoch, a.Run, a.Given) <= policy.EpochMax {
 			a.StatusText, a.Check = truncateText(a.StatusText), truncateText(a.Check)
+			a.Announce, a.AnnounceError = labelOrEmpty(a.Announce, idMax), truncateText(a.AnnounceError)
 			a.Services = truncateAt(servicesMax, a.Services)
 			a.Type, _ = policy.ParseRestartType(string(a.Type))
 			a.Unable, a.Error = truncateText(a.Unable), truncateText(a.Error)

@@ -93,4 +93,20 @@ type Condition struct {
 	Healthy bool `json:"healthy,omitempty"` // the app has a health check, and its last attempt has passed
 
 	Interrupted bool `json:"interrupted,omitempty"` // somebody else has stopped the app for a while, as Check says
+
+	Announce      AnnounceState `json:"announce,omitempty"`       // empty without that key
+	AnnounceError string        `json:"announce_error,omitempty"` // why the last run of that command has failed
 }
+
+// AnnounceState says whether an app's owner has pointed the clients at itself, with the key "announce".
+type AnnounceState string
+
+// The states.
+const (
+	AnnouncePending AnnounceState = "pending" // the command has not succeeded yet
+	AnnounceOverdue AnnounceState = "overdue" // the same, and it has failed for a minute
+	AnnounceDone    AnnounceState = "done"    // it has succeeded since the app came to this node
+)
+
+// IsAwaited reports whether the clients may still go to another node.
+func (s AnnounceState) IsAwaited() bool { return s == AnnouncePending || s == AnnounceOverdue }

@@ -44,6 +44,9 @@ that has failed its rehearsal, refuses before the app stops.
 An app with the key copy_every takes its latest data along. Without that key, or if the copy fails,
 a node with an incomplete copy of the data refuses, unless you add --lose-data.
 
+With the key announce, the takeover waits until that command has succeeded. If it fails for a minute,
+the app stays on the new node, and the exit code is 1.
+
 The app stays there until you move it again or the node goes down. The app also moves back if
 it is started again on the best node of its list, for example when that node restarts.`,
 		Example: `  regent takeover myapp
@@ -70,6 +73,9 @@ func (c *client) moveToNextBest(ctx context.Context, doc *status.Document, a *st
 	}
 	c.warnIfUnlike(doc, a.Name, next)
 	if err := c.ask(ctx, next, r, nil); err != nil {
+		return err
+	}
+	if err := c.awaitClients(ctx, a.Name, next); err != nil {
 		return err
 	}
 	return printf(c.command, "%s taken over by %s%s\n", a.Name, next, lagText(a, next))

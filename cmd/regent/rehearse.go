@@ -40,8 +40,9 @@ func newRehearse() *cobra.Command {
 		Long: `Moves a running app to each standby in turn, and back. The app is down during each move, so the
 command shows its plan and asks.
 
-A standby passes if the app becomes ready and healthy there, and stays so for five seconds. Another
-node must also connect to its floating address, on the ports of its checks, if that has ever worked.
+A standby passes if the app becomes ready and healthy there, and stays so for five seconds. Its
+command announce must succeed. Another node must also connect to its floating address, on the ports
+of its checks, if that has ever worked.
 A standby that is known to be unfit is skipped. So is one that has only a copy of the app's data,
 unless the app has the key copy_every.
 

@@ -53,6 +53,11 @@ func (f *requestFlags) send(r service.Request, doneText string) error {
 		if err := c.ask(ctx, f.node, r, nil); err != nil {
 			return err
 		}
+		if r.Verb == service.VerbTakeover {
+			if err := c.awaitClients(ctx, r.App, f.node); err != nil {
+				return err
+			}
+		}
 		return printf(f.command, "%s %s%s\n", doneText, f.node, lag)
 	})
 }

@@ -185,7 +185,7 @@ func (t *target) checkStatus(names []string, only bool) error {
 		err = errors.New("the cluster is degraded")
 	default:
 		err = errors.New("an app that should run does not")
-		if len(verdict.Troubles.Of(trouble.Unreachable)) > 0 {
+		if len(verdict.Troubles.Of(trouble.Unreachable, trouble.Unannounced)) > 0 {
 			err = errors.New("an app does not serve its clients")
 		}
 	}

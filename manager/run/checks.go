@@ -194,6 +194,11 @@ func (i *Instance) ShowServices(text string) {
 	i.show(func(c *policy.Condition) { c.Services = text })
 }
 
+// ShowAnnounce sets the result of the key "announce".
+func (i *Instance) ShowAnnounce(state policy.AnnounceState, failure string) {
+	i.show(func(c *policy.Condition) { c.Announce, c.AnnounceError = state, shortLine(failure) })
+}
+
 func (i *Instance) showCheck(text string) { i.showHealth(text, false) }
 
 func (i *Instance) showHealth(text string, passed bool) {

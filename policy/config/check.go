@@ -98,6 +98,7 @@ func (d *decoder) finishApps(c *Config) {
 		a.FullStart = a.FullStart || a.StartPhases != nil // as in OTP, even if the list is empty
 		s, isDistributed := c.Spec(a.Name)
 		a.Local = !isDistributed
+		d.checkAnnounce(a, includedBy[a.Name] != "")
 		if e := FindEscape(a.Command); e != "" {
 			d.warnf(d.entryAt[entryID{"apps", string(a.Name)}], "app %s: %s", a.Name, e.Warning()).Hint = e.Hint()
 		} else if a.Local && a.Checks.Eligible.IsSet() {

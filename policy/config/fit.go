@@ -17,6 +17,7 @@ var ownKeys = map[string]string{
 	"unit":                  "a unit belongs to one app",
 	"compose":               "a Compose project belongs to one app",
 	"floating_ip":           "an address moves with one app",
+	"announce":              "it points the clients of one app at its owner",
 	"mount":                 "a disk moves with one app",
 	"volume_dir":            "the volumes of the projects would mix",
 	"data":                  "data belongs to one app",
@@ -195,7 +196,7 @@ func ruleFor(l leaf) rule {
 	case "limits":
 		return forCommands
 	case "user", "group", "dir":
-		return rule{(*taker).startsPrograms, "apps with a command, an exec check or a cleanup"}
+		return rule{(*taker).startsPrograms, "apps with a command, an exec check, a cleanup or announce"}
 	case "env", "logs":
 		return rule{func(t *taker) bool { return t.isService() || t.startsPrograms() }, "commands, units and Compose projects"}
 	case "type":
@@ -259,7 +260,8 @@ func (t *taker) hasCheck(check string, kinds ...string) bool {
 // startsPrograms reports whether the node itself starts a program for the app.
 func (t *taker) startsPrograms() bool {
 	hasExec := func(check string) bool { return t.hasCheck(check, "exec") }
-	return len(t.Command) > 0 || len(t.Cleanup.Command) > 0 || slices.ContainsFunc(checkKeys, hasExec)
+	hasCommand := len(t.Command) > 0 || len(t.Cleanup.Command) > 0 || len(t.Announce.Command) > 0
+	return hasCommand || slices.ContainsFunc(checkKeys, hasExec)
 }
 
 func (t *taker) mayFreeze() bool {

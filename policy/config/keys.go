@@ -185,6 +185,7 @@ type App struct {
 	Stop        Stop
 	Restart     policy.Restart
 	Cleanup     Cleanup
+	Announce    Announce
 	Logs        Logs
 	Included    []policy.App
 	With, After []policy.App // as in the files; see Config.Together
@@ -244,6 +245,7 @@ func (a *App) keys() []key {
 		{"unit", unit(&a.Unit).printIfUnset(func() bool { return a.Compose != "" }, ""), "A [systemd unit](services.md) that runs instead of a command."},
 		{"compose", composeFile(&a.Compose), "The file of a [Docker Compose project](compose.md) that runs instead of a command."},
 		{"floating_ip", floatingIPs(&a.FloatingIPs), "IP addresses that [move with the app](addresses.md). An app can consist of addresses alone, without `command` or `unit`."},
+		{"announce", announce(&a.Announce), ""},
 		{"mount", mounts(&a.Mounts), "Shared disks that [move with the app](disks.md). An app can consist of disks alone."},
 		{"volume_dir", volumeDir(&a.VolumeDir), "A directory on the app's `mount` that gets [the named volumes](compose.md#how-do-i-put-the-volumes-on-a-shared-disk) of a Compose project."},
 		{"data", storages(&a.Data), "The directories of the app's data, or the volumes of a Compose project. A node whose data is [missing, foreign or old](data.md) does not start the app."},

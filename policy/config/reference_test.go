@@ -162,7 +162,7 @@ func TestReloadDoesWhatTheReferenceSays(t *testing.T) {
 		"logs": "{files: 2}", "included_applications": "[part]", "takeover": "never", "failback": "{delay: 1s}", "on_crash_loop": "stop",
 		"start_type": "otp", "start_phases": "[go]", "with": "[db]", "schedule": "'@daily'",
 		"data": "/srv/new", "max_lag": "1h", "disposable": "cache", "volume_dir": "/d/v", "nodes": "[n2@b]", "failover_timeout": "9s", "freeze": "0s",
-		"copy_every": "1h", "copy_pause": "0s", "copy_bandwidth": "1MB/s", "copy_except": "cache/", "database_copies": "use",
+		"announce": "[point]", "copy_every": "1h", "copy_pause": "0s", "copy_bandwidth": "1MB/s", "copy_except": "cache/", "database_copies": "use",
 	}
 	check := func(prefix, name, format string) {
 		t.Run(prefix+name, func(t *testing.T) {

@@ -83,6 +83,9 @@ func (in Checked) apply(m *Machine) {
 		if c := in.Condition; c.Services != "" && c.Interrupted && !a.run.condition.Interrupted {
 			m.emitRun(a, a.run, audit.ServiceDown, strings.TrimPrefix(c.Check, "down: "))
 		}
+		if why := in.Condition.AnnounceError; why != "" && a.run.condition.AnnounceError == "" {
+			m.emitRun(a, a.run, audit.AnnounceFailed, why)
+		}
 		a.run.condition = in.Condition
 		m.markChanged()
 	}

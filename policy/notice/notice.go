@@ -56,7 +56,7 @@ func TestEvent(now time.Time) audit.Event {
 var DefaultTypes = []audit.EventType{
 	audit.NodeDown, audit.Failover, audit.SlowFailover, audit.Takeover, audit.AppExited, audit.AppStartFailed,
 	audit.Fenced, audit.StoreStalled, audit.CleanupFailed, audit.DoubleOwner, audit.SingletonLost,
-	audit.JobFailed, audit.JobInterrupted, audit.JobMissed, audit.JobOverdue, audit.JobRecovered, audit.AppFrozen, audit.DataLost,
+	audit.JobFailed, audit.JobInterrupted, audit.JobMissed, audit.JobOverdue, audit.JobRecovered, audit.AppFrozen, audit.DataLost, audit.AnnounceFailed,
 }
 
 // RefusalMax is how long the receiver may refuse one event before it gets a StandIn.

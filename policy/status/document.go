@@ -148,7 +148,7 @@ func (d *Document) shortenTexts() {
 	var texts []*string
 	for i := range d.Apps {
 		a := &d.Apps[i]
-		texts = append(texts, &a.Error, &a.StoppedBy, &a.StatusText, &a.Check, &a.Ineligible)
+		texts = append(texts, &a.Error, &a.StoppedBy, &a.StatusText, &a.Check, &a.Ineligible, &a.AnnounceError)
 		if a.LastExit != nil {
 			texts = append(texts, &a.LastExit.Reason)
 		}

@@ -42,7 +42,7 @@ func (a *App) DifferenceLines() []string {
 
 // ConditionLines returns what the app's checks have found, and what the app says about itself.
 func (a *App) ConditionLines() []string {
-	lines := append(a.checkLines(), a.linesOf(new(Document).appTroubles(a).Of(trouble.Unreachable))...)
+	lines := append(a.checkLines(), a.linesOf(new(Document).appTroubles(a).Of(trouble.Unreachable, trouble.Unannounced, trouble.AnnounceFails))...)
 	return append(lines, a.ownWords()...)
 }
 

@@ -46,6 +46,8 @@ func titleOf(troubles trouble.List) string {
 		return "The cluster needs attention"
 	case len(down.Of(trouble.Unreachable)) == len(down):
 		return "No other node can connect to " + listOf(apps)
+	case len(down.Of(trouble.Unreachable, trouble.Unannounced)) == len(down):
+		return "Clients may not reach " + listOf(apps)
 	case len(apps) > 1:
 		return fmt.Sprintf("%d apps should run, but do not", len(apps))
 	case down[0].Kind == trouble.SingletonFailed:
@@ -58,7 +60,7 @@ func titleOf(troubles trouble.List) string {
 func (a *App) insteadOfRunning(own trouble.List) string {
 	switch {
 	case a.State != AppRunning:
-	case len(own.Of(trouble.Unreachable)) > 0:
+	case len(own.Of(trouble.Unreachable, trouble.Unannounced)) > 0:
 		return "unreachable"
 	case a.Interrupted, len(own.At(trouble.Down)) > len(own.Of(trouble.LeaseEnds)):
 		return "down"

@@ -28,6 +28,10 @@ func (f *finder) outage(a *App) {
 			t.Kind = trouble.SingletonFailed
 		}
 		t.Text, t.Advice, _ = strings.Cut(fmt.Sprintf("%s is %s", a.Name, a.Check), ". ")
+	case a.State == AppRunning && a.Announce.IsAwaited(): // that also explains a port that no node reaches
+		t.Kind = trouble.Unannounced
+		t.Text = fmt.Sprintf("%s: it runs on %s, but its clients may go elsewhere. %s", a.Name, a.Node, a.announceText())
+		t.Advice = a.toRepairAnnounce()
 	case len(a.Unreachable) > 0:
 		t.Kind = trouble.Unreachable
 		t.Text = fmt.Sprintf("%s: it runs on %s, but %s", a.Name, a.Node, NoConnection(a.Unreachable))
@@ -132,6 +136,24 @@ func (f *finder) checks(a *App) {
 	if a.Ineligible != "" {
 		add(trouble.OwnerIneligible, a.ineligibleText())
 	}
+	if a.AnnounceError != "" && !a.Announce.IsAwaited() {
+		text := fmt.Sprintf("%s: its clients were pointed at %s. %s", a.Name, a.Node, a.announceText())
+		f.add(trouble.Trouble{Kind: trouble.AnnounceFails, App: a.Name, Node: a.Node, Text: text, Advice: a.toRepairAnnounce()})
+	}
+}
+
+func (a *App) announceText() string {
+	if a.AnnounceError == "" {
+		return "The command announce has not ended yet"
+	}
+	return "The command announce fails: " + strings.TrimSuffix(OneLine(a.AnnounceError), ".")
+}
+
+func (a *App) toRepairAnnounce() string {
+	if a.AnnounceError == "" {
+		return "Wait for it"
+	}
+	return fmt.Sprintf("The node keeps trying. If that does not help, run the command by hand on %s", a.Node)
 }
 
 // crashes covers the time between two crashes. It names no node, because the app may move with each of them.

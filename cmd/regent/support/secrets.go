@@ -66,7 +66,7 @@ func publicSetting(field string, text reflect.Value) string {
 }
 
 // commands are the fields of which a report shows the program.
-var commands = []string{"App.Command", "Cleanup.Command", "Check.Exec"}
+var commands = []string{"App.Command", "Cleanup.Command", "Announce.Command", "Check.Exec"}
 
 // filtered returns a deep copy. It drops unexported fields, which hold what a newer version has written.
 func filtered[T any](v T, f filter) (clean T) {

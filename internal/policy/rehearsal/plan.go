@@ -79,6 +79,10 @@ func unsettled(d *status.Document, a *status.App) string {
 		return "is about to move"
 	case a.Check != "":
 		return "is not healthy: " + a.Check
+	case a.AnnounceError != "":
+		return "might not get its clients back, because its command announce fails: " + a.AnnounceError
+	case a.Announce.IsAwaited():
+		return "still runs its command announce"
 	case !slices.Contains(slices.Concat(a.Nodes...), a.Node):
 		return fmt.Sprintf("could not return to %s, which is no longer in its list", a.Node)
 	case d.FindNode(a.Node).Drained:

@@ -76,7 +76,31 @@ func (l Leg) Unwell(d *status.Document) string {
 			return fmt.Sprintf("%s is not healthy: %s", name, cmp.Or(a.Check, "its health check has no result"))
 		}
 	}
+	if a := Unannounced(d, l.Group, l.To); a != nil {
+		why := cmp.Or(a.AnnounceError, "it has not ended")
+		return fmt.Sprintf("the command announce of %s has not succeeded: %s", a.Name, status.OneLine(why))
+	}
 	return ""
+}
+
+// IsHopeless reports whether the node has given up the wait for a member's key "announce".
+func (l Leg) IsHopeless(d *status.Document) bool {
+	a := Unannounced(d, l.Group, l.To)
+	return a != nil && a.Announce == policy.AnnounceOverdue && l.State(d) == Starting
+}
+
+// Unannounced returns a member whose clients have not yet been pointed at this owner, or nil. One that is overdue comes first.
+func Unannounced(d *status.Document, group []policy.App, owner node.Name) (found *status.App) {
+	for _, name := range group {
+		a := d.FindApp(name)
+		if a == nil || a.Node != owner || !a.Announce.IsAwaited() {
+			continue
+		}
+		if found == nil || a.Announce == policy.AnnounceOverdue {
+			found = a
+		}
+	}
+	return found
 }
 
 // WhyLeft says why the app is no longer on the node. It is empty if the node has not failed, so somebody has moved the app.

@@ -38,6 +38,8 @@ const (
 	Interrupted     Kind = "interrupted"
 	LeaseEnds       Kind = "lease_ends"
 	Unreachable     Kind = "unreachable"
+	Unannounced     Kind = "unannounced"
+	AnnounceFails   Kind = "announce_fails"
 	SingletonFailed Kind = "singleton_failed"
 	Required        Kind = "required"
 	Crashing        Kind = "crashing"
@@ -150,12 +152,14 @@ var Table = []Row{
 	{Kind: Interrupted, Level: Down, Fails: true, Alert: "RegentAppDown", Meaning: "an app keeps its node, but is down there, as in an upgrade of its package"},
 	{Kind: LeaseEnds, Level: Down, Fails: true, Alert: "RegentNoQuorum", Meaning: "an app runs only until its lease ends, because there is no quorum"},
 	{Kind: Unreachable, Level: Down, Fails: true, Meaning: "other nodes can no longer connect to an app"},
+	{Kind: Unannounced, Level: Down, Fails: true, Meaning: "an app runs, but its command `announce` has not yet succeeded on this owner"},
 	{Kind: SingletonFailed, Level: Down, Fails: true, Alert: "RegentSingletonFailed", Meaning: "the last run under `regent run` has failed"},
 	{Kind: Required, Level: Down, Fails: true, Alert: NoAlert, Meaning: "a name that you gave to `regent status --check` runs nowhere; only that command reports it"},
 	{Kind: Crashing, Level: Degraded, Alert: "RegentAppCrashes", Meaning: "an app runs, but has crashed at least twice since it last ran well"},
 	{Kind: CrashesRecur, Level: Degraded, Meaning: "an app runs well for a while, but has crashed three times on one node, at most 15 minutes apart"},
 	{Kind: Restarted, Level: Notice, Meaning: "an app runs, but has had one crash, or failed starts, since it last ran well"},
 	{Kind: Unhealthy, Level: Degraded, Meaning: "the last health check of an app has failed"},
+	{Kind: AnnounceFails, Level: Degraded, Meaning: "the command `announce` of an app has succeeded on its owner, but fails now"},
 	{Kind: OwnerIneligible, Level: Degraded, Alert: "RegentOwnerNotEligible", Meaning: "the node that runs an app fails the check `eligible`"},
 	{Kind: LocalCopyDown, Level: Degraded, Alert: "RegentLocalAppDown", Meaning: "a local app runs, but not on all of its nodes"},
 	{Kind: Ended, Level: Notice, Alert: "RegentAppEnded", Meaning: "an app has ended by itself, and stays stopped"},

@@ -30,7 +30,7 @@ func (s *Standbys) WatchOwners(ctx context.Context) {
 		c, d, wanted := s.Agent.Config(), status.Document{Apps: st.Apps}, map[watched]bool{}
 		for i := range c.Apps {
 			if app := &c.Apps[i]; len(app.FloatingIPs) > 0 && app.Checks.Health.IsSet() {
-				if a := d.FindApp(app.Name); a != nil && a.State == status.AppRunning && a.Node != "" && a.Node != s.Self && a.Check == "" {
+				if a := d.FindApp(app.Name); a != nil && a.Node != s.Self && shouldAnswer(a) {
 					wanted[watched{app, a.Epoch}] = true
 				}
 			}
@@ -51,6 +51,10 @@ func (s *Standbys) WatchOwners(ctx context.Context) {
 	for _, stop := range stops {
 		stop()
 	}
+}
+
+func shouldAnswer(a *status.App) bool {
+	return a.State == status.AppRunning && a.Node != "" && a.Check == "" && !a.Announce.IsAwaited()
 }
 
 func (s *Standbys) watch(ctx context.Context, w watched, endpoints []netip.AddrPort) {

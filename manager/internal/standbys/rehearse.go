@@ -264,7 +264,7 @@ func (l *lead) awaitHealth(ctx context.Context, leg rehearsal.Leg) (state rehear
 		if a := d.FindApp(l.app.Name); limit.IsZero() || state == rehearsal.Starting && a.State == status.AppStarting {
 			limit = time.Now().Add(rehearsal.HealthMax)
 		}
-		return state >= rehearsal.Healthy || time.Now().After(limit)
+		return state >= rehearsal.Healthy || leg.IsHopeless(d) || time.Now().After(limit)
 	})
 	return state
 }
@@ -332,6 +332,9 @@ func (l *lead) takeBack(out rehearsal.Leg) (astray string) {
 			} else if why := home.WhyLeft(l.view()); why != "" {
 				l.note(l.Self, standby.Result{Failure: why})
 				return fail(why)
+			}
+			if home.IsHopeless(l.view()) {
+				return fmt.Sprintf("%s is back on %s, but %s. See: regent why %[1]s", l.app.Name, l.Self, home.Unwell(l.view()))
 			}
 			err = errors.New(cmp.Or(home.Unwell(l.view()), "it has moved again"))
 		}

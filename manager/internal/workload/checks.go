@@ -15,11 +15,16 @@ import (
 type checks struct{ Definition }
 
 func (c checks) problems() Problems {
-	afterStart := append(c.problemsOf("ready", c.Checks.Ready), c.problemsOf("health", c.Checks.Health)...)
+	all := c.afterStart(append(c.problemsOf("ready", c.Checks.Ready), c.problemsOf("health", c.Checks.Health)...))
+	return append(all, checks{c.offDisks()}.problemsOf("eligible", c.Checks.Eligible)...)
+}
+
+// afterStart leaves out the problems that the start of the app may remove, because it mounts something.
+func (c checks) afterStart(all Problems) Problems {
 	if mayMount(c.App) || c.groupMayMount() {
-		afterStart = c.unlessMountedLater(afterStart)
+		all = c.unlessMountedLater(all)
 	}
-	return append(c.unlessOnDisks(afterStart), checks{c.offDisks()}.problemsOf("eligible", c.Checks.Eligible)...)
+	return c.unlessOnDisks(all)
 }
 
 func (c checks) problemsOf(key string, check policy.Check) Problems {

@@ -83,6 +83,7 @@ type execChecks struct {
 	recordAs policy.App
 	login    NATS
 	id       identity
+	quote    func(*child) string // what an error has of the output; nil: the beginning of each stream
 
 	busy    chan struct{} // holds a value until the last check's processes are gone
 	last    atomic.Pointer[child]
@@ -159,6 +160,9 @@ func (e *execChecks) runOnce(ctx context.Context, args []string) error {
 	drain()
 	if err != nil || state.Success() {
 		return err
+	}
+	if e.quote != nil {
+		return errors.New(strings.TrimSuffix(exit.Reason+": "+e.quote(c), ": "))
 	}
 	parts := []string{exit.Reason}
 	for range len(heads) {

@@ -244,11 +244,11 @@ bench: ## measures regent, Erlang and etcd, and writes the tables of docs/measur
 	go test ./tests/bench -v -count=1 -timeout 50m -runs=$(RUNS) -write $(BENCHFLAGS)
 	$(if $(findstring -run,$(BENCHFLAGS)),,$(MAKE) bench-units bench-copies)
 
-# Needs what "make installation" needs. To try one size: make bench-units UNITS=30 UNITFLAGS='-run TestBenchManyUnits'
+# Needs what "make installation" needs, and bind9 with bind9-dnsutils. To try one size: make bench-units UNITS=30 UNITFLAGS='-run TestBenchManyUnits'
 UNITS     ?= 1,10,30,100
 UNITFLAGS ?= -write
 bench-units: ARCHS = $(shell go env GOARCH)
-bench-units: package ## only the tables about units and the package; needs root, and takes about six minutes
+bench-units: package ## only the tables about units, the package and a DNS record; needs root, and takes about eight minutes
 	go test ./tests/install -run '^TestBench' -v -count=1 -timeout 30m -install -units=$(UNITS) $(UNITFLAGS)
 
 # Needs what "make installation" needs, and 10 GB on the disk. To try one size: make bench-copies FILES=20000 UNITFLAGS=
@@ -292,7 +292,7 @@ examples: ## redis and a floating address on three hosts, with faults; needs roo
 	go test ./tests/chaos -run '^TestExample' -count=1 -parallel 3 -timeout 10m -examples $(TESTFLAGS)
 
 # Needs root, a clone with the whole history, and Debian's systemd, sudo, rpm, iproute2, nftables, busybox, python3,
-# nginx, postgresql, rsync, xfsprogs, needrestart, dbus and docker.io, and compose 2: see docs/dev/testing.md. SLOW=1 adds rare faults, and needs podman and runc.
+# nginx, postgresql, rsync, xfsprogs, needrestart, dbus and docker.io, and compose 2: see docs/dev/testing.md. SLOW=1 adds rare faults, and needs podman, runc, bind9 and bind9-dnsutils.
 installation: package ## the packages on machines with systemd: the guide, units, and the examples for "regent run"; needs root
 	$(call GATE,./tests/install) -parallel 4 $(SHORT) -args -install
 

@@ -18,6 +18,11 @@ const shortFarCopy = 32 // MB
 
 // moveFarAway gives the machine's link a round trip of 70 ms, in which 1 % of the packets get lost.
 func (c *cluster) moveFarAway(t *testing.T, m *machine) {
+	c.delayLink(t, m, 35*time.Millisecond, 5000)
+}
+
+// delayLink delays each direction of the machine's link, and loses so many packets of a million in each.
+func (c *cluster) delayLink(t *testing.T, m *machine, delay time.Duration, loss int64) {
 	var taps []*os.File
 	c.hub.inNetwork(t, func() {
 		for _, name := range []string{"near-", "far-"} {
@@ -34,8 +39,8 @@ func (c *cluster) moveFarAway(t *testing.T, m *machine) {
 	}
 	wire := rig.NewWire(taps[0], taps[1])
 	t.Cleanup(wire.Close)
-	wire.Delay.Store(int64(35 * time.Millisecond))
-	wire.Loss.Store(5000)
+	wire.Delay.Store(int64(delay))
+	wire.Loss.Store(loss)
 	c.hub.asRoot(t, fmt.Sprintf(`ip link add br-%[1]s up type bridge
 		ip link set near-%[1]s master br0 up; ip link set far-%[1]s master br-%[1]s up; ip link set to-%[1]s master br-%[1]s`, m.name))
 }

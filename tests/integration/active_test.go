@@ -43,7 +43,7 @@ apps:
     start_timeout: 10m
     stop: {timeout: 10m}`, three...)
 	addresses := port.Addrs(t, 4)
-	page, err := os.ReadFile("../../docs/addresses.md")
+	page, err := os.ReadFile("../../docs/sites.md")
 	rig.Check(t, err)
 	recipe := string(regexp.MustCompile("(?s)```haproxy\n(.*?)```").FindSubmatch(page)[1])
 	recipe = strings.NewReplacer("bind :80", "bind "+addresses[3], "/active/web", "/active/myapp").Replace(recipe)

@@ -25,7 +25,7 @@ func TestAnnounce(t *testing.T) {
 	}
 	for text, want := range map[string]string{
 		web + "announce: {every: 1m}}}":                                          "announce has no command",
-		web + "announce: {command: [point], every: 0s}}}":                        "1s",
+		web + "announce: {command: [point], every: 5ms}}}":                       "1s",
 		web + "announce: [point], schedule: '@daily'}}":                          "has a schedule",
 		web + "included_applications: [part]}, part: {announce: [point]}}":       "a part of another app",
 		"apps: {web: {command: [web], announce: [point]}}":                       "no key nodes",

@@ -116,8 +116,8 @@ const rich = `
               {start_phases, [init, {go, [1000]}]}, {included_applications, [part]}, {type, permanent}, {start_type, full}, {freeze, 120000}]},
      {part, [{start_phases, [{go, 1}]}]},
      {other, [{takeover, never}]},
-     {never, [{data, "/srv/n"}, {copy_every, 60000}, {copy_pause, 500}, {copy_bandwidth, "80Mbit/s"}, {copy_except, ["cache/", "*.log"]}, {database_copies, use}, {start_type, otp}, {ready, notify}, {start_timeout, 60000}, {health, [{exec, ["x", "y"]}, {interval, 1000}, {timeout, 500}, {retries, 2}]}]},
-     {web, [{unit, "nginx.service"}, {announce, [{command, ["x"]}, {every, 30000}]}, {mount, [{device, "LABEL=www"}, {path, "/srv/www"}, {type, xfs}, {options, "nodev"}, {disposable, true}]}, {floating_ip, ["10.0.0.9/24", [{address, "fd00::9"}, {interface, eth0}]]}, {ready, [{tcp, ":80"}]}, {health, #{http => "http://[::1]:80/up?x"}}]},
+     {never, [{announce, [{command, ["x"]}, {every, 30000}]}, {data, "/srv/n"}, {copy_every, 60000}, {copy_pause, 500}, {copy_bandwidth, "80Mbit/s"}, {copy_except, ["cache/", "*.log"]}, {database_copies, use}, {start_type, otp}, {ready, notify}, {start_timeout, 60000}, {health, [{exec, ["x", "y"]}, {interval, 1000}, {timeout, 500}, {retries, 2}]}]},
+     {web, [{unit, "nginx.service"}, {mount, [{device, "LABEL=www"}, {path, "/srv/www"}, {type, xfs}, {options, "nodev"}, {disposable, true}]}, {floating_ip, ["10.0.0.9/24", [{address, "fd00::9"}, {interface, eth0}]]}, {ready, [{tcp, ":80"}]}, {health, #{http => "http://[::1]:80/up?x"}}]},
      {secure, [{compose, "/srv/compose.yaml"}, {volume_dir, "/srv/d/v"}, {mount, [{device, "LABEL=d"}, {path, "/srv/d"}]}, {data, ["/srv/files", db]}, {max_lag, 3600000}, {disposable, cache}, {cleanup, [{command, ["x"]}, {on_failure, block}]}, {eligible, [{tcp, ":22"}, {retries, 1}]}, {ready, [{http, "https://localhost"}, {ca_file, "/etc/ca.pem"}]}, {health, [{http, "https://localhost"}, {skip_verify, true}]}]},
      {job, [{schedule, [{cron, "@daily"}, {zone, "Asia/Tokyo"}, {catch_up, 60000}]}]},
      {local, [{with, []}, {'after', [other]}, {command, ["x"]}]}]}]},
@@ -168,8 +168,8 @@ apps:
   other:
     takeover: never
   job: {schedule: {cron: "@daily", zone: Asia/Tokyo, catch_up: 1m}}
-  never: {nodes: [node2@lxw], failover_timeout: infinity, data: /srv/n, copy_every: 1m, copy_pause: 500ms, copy_bandwidth: 10MB/s, copy_except: [cache/, "*.log"], database_copies: use, start_type: otp, ready: {notify: true}, start_timeout: 1m, health: {exec: [x, "y"], interval: 1s, timeout: 500ms, retries: 2}}
-  web: {unit: nginx.service, announce: {command: [x], every: 30s}, mount: {device: LABEL=www, path: /srv/www, type: xfs, options: nodev, disposable: true}, floating_ip: [10.0.0.9/24, {address: "fd00::9", interface: eth0}], ready: {tcp: "localhost:80"}, health: {http: "http://[::1]:80/up?x"}}
+  never: {nodes: [node2@lxw], failover_timeout: infinity, announce: {command: [x], every: 30s}, data: /srv/n, copy_every: 1m, copy_pause: 500ms, copy_bandwidth: 10MB/s, copy_except: [cache/, "*.log"], database_copies: use, start_type: otp, ready: {notify: true}, start_timeout: 1m, health: {exec: [x, "y"], interval: 1s, timeout: 500ms, retries: 2}}
+  web: {unit: nginx.service, mount: {device: LABEL=www, path: /srv/www, type: xfs, options: nodev, disposable: true}, floating_ip: [10.0.0.9/24, {address: "fd00::9", interface: eth0}], ready: {tcp: "localhost:80"}, health: {http: "http://[::1]:80/up?x"}}
   secure: {compose: /srv/compose.yaml, volume_dir: /srv/d/v, mount: {device: LABEL=d, path: /srv/d}, data: [/srv/files, db], max_lag: 1h, disposable: cache, cleanup: {command: [x], on_failure: block}, eligible: {tcp: ":22", retries: 1}, ready: {http: "https://localhost", ca_file: /etc/ca.pem}, health: {http: "https://localhost", skip_verify: true}}
   part: {start_phases: [{go: 1}]}
   local: {command: [x], with: [], after: [other]}

@@ -3,14 +3,15 @@ package storage
 // Which data has files of a package, and how does a copy keep out of the way of dpkg and rpm?
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"errors"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/regent/regent/internal/async"
@@ -42,49 +43,54 @@ func WithConffiles(ctx context.Context, dirs []string) []string {
 }
 
 // having returns those directories that have a listed file. A listed directory, such as that of a database, does not count.
-func (p packages) having(ctx context.Context, l listing, dirs []string) (found []string) {
+func (p packages) having(ctx context.Context, l listing, dirs []string) []string {
 	if len(dirs) == 0 {
 		return nil
 	}
-	list := p.list(ctx, l)
+	type place struct{ dir, prefix string }
+	var places []place
 	for _, dir := range dirs {
-		if hasFileIn(list, filepath.Clean(dir)) || hasFileIn(list, disk.WithoutLinks(dir)) {
-			found = append(found, dir)
-		}
+		places = append(places, place{dir, filepath.Clean(dir) + "/"}, place{dir, disk.WithoutLinks(dir) + "/"})
 	}
-	return found
-}
-
-func hasFileIn(list, dir string) bool {
-	for file := range strings.SplitSeq(list, "\n") {
-		if appdata.Contains(dir, file) && file != dir {
-			if info, err := os.Stat(file); err == nil && !info.IsDir() {
-				return true
+	found := map[string]bool{}
+	p.list(ctx, l, func(path []byte) {
+		for _, in := range places {
+			if bytes.HasPrefix(path, []byte(in.prefix)) && !found[in.dir] {
+				info, err := os.Stat(string(path))
+				found[in.dir] = err == nil && !info.IsDir()
 			}
 		}
-	}
-	return false
+	})
+	return slices.DeleteFunc(slices.Clone(dirs), func(dir string) bool { return !found[dir] })
 }
 
 // rpmMax limits a query, which may wait for the lock of an upgrade.
 const rpmMax = 5 * time.Second
 
-// list returns one path in each line, as far as it can read them.
-func (p packages) list(ctx context.Context, l listing) string {
-	var all bytes.Buffer
-	files, _ := filepath.Glob(filepath.Join(p.dpkgInfo, "*"+l.dpkgSuffix))
-	for _, file := range files {
-		text, _ := os.ReadFile(file)
-		all.Write(text)
-		all.WriteByte('\n')
+// list calls visit() for each path that it can read. It keeps none, because the lists have megabytes, and all apps may search at once.
+func (p packages) list(ctx context.Context, l listing, visit func(path []byte)) {
+	scan := func(r io.Reader) {
+		for lines := bufio.NewScanner(r); lines.Scan(); {
+			visit(lines.Bytes())
+		}
 	}
-	if slices.ContainsFunc(p.rpmDirs, hasRPMDatabase) {
-		ctx, cancel := context.WithTimeout(ctx, rpmMax)
-		defer cancel()
-		text, _ := exec.CommandContext(ctx, "rpm", "--query", "--all", l.rpmFlag).Output()
-		all.Write(text)
+	names, _ := filepath.Glob(filepath.Join(p.dpkgInfo, "*"+l.dpkgSuffix))
+	for _, name := range names {
+		if file, err := os.Open(name); err == nil {
+			scan(file)
+			_ = file.Close()
+		}
 	}
-	return all.String()
+	if !slices.ContainsFunc(p.rpmDirs, hasRPMDatabase) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, rpmMax)
+	defer cancel()
+	rpm := exec.CommandContext(ctx, "rpm", "--query", "--all", l.rpmFlag)
+	if output, err := rpm.StdoutPipe(); err == nil && rpm.Start() == nil {
+		scan(output)
+		_ = rpm.Wait() // a part of the list is better than none
+	}
 }
 
 func hasRPMDatabase(dir string) bool {

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -33,6 +35,20 @@ func TestWhichDataHasConffiles(t *testing.T) {
 	must(t, os.Symlink(conf, link))
 	if got := p.having(t.Context(), conffiles, []string{conf, www, db, link, conf + "x"}); !slices.Equal(got, []string{conf, link}) {
 		t.Errorf("got %v", got)
+	}
+}
+
+// All apps of a node may search at the same moment.
+func TestTheSearchKeepsNoListInMemory(t *testing.T) {
+	p, _, www, db := withPackage(t)
+	list := strings.Repeat("/usr/share/doc/large/a-file-of-another-package\n", 200_000)
+	must(t, os.WriteFile(p.dpkgInfo+"/big.list", []byte(list), 0o600))
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	got := p.having(t.Context(), allFiles, []string{www, db})
+	runtime.ReadMemStats(&after)
+	if used := after.TotalAlloc - before.TotalAlloc; used > uint64(len(list)) || !slices.Equal(got, []string{www}) {
+		t.Errorf("got %v with %d bytes for a list of %d", got, used, len(list))
 	}
 }
 

@@ -200,14 +200,17 @@ func (k keeping) progress() appdata.Progress {
 		p.Pending = 1
 		return p
 	}
-	differs := func(n node.Name) bool { return m.differsOn(k.head, n) }
-	hasSame := slices.ContainsFunc(standbys, func(n node.Name) bool { return !differs(n) && k.takesPart(n) && !m.failedOn(k.head, n) })
+	prefersSame := !k.head.move.TakesReserves() && slices.ContainsFunc(standbys, k.isPreferred)
 	for _, n := range standbys {
 		if k.getsLastChance(n) {
 			p.Pending++
 			continue
 		}
-		if !k.takesPart(n) || hasSame && differs(n) { // its copy must not end the wait for the node that should get the app
+		if !k.takesPart(n) {
+			continue
+		}
+		if prefersSame && m.differsOn(k.head, n) { // its copy must not end the wait for the node that should get the app
+			p.Reserves++
 			continue
 		}
 		isDone := !k.awaitsRecheckOn(n)
@@ -225,7 +228,27 @@ func (k keeping) progress() appdata.Progress {
 			p.Pending++
 		}
 	}
+	if p.Done+p.Pending == 0 && slices.ContainsFunc(standbys, k.awaitsUpgradeOn) {
+		p.Pending = 1
+	}
 	return p
+}
+
+// isPreferred reports whether node n has the owner's settings, and is likely to start the group after the rounds.
+func (k keeping) isPreferred(n node.Name) bool {
+	return !k.m.differsOn(k.head, n) && k.takesPart(n) && !k.m.failedOn(k.head, n)
+}
+
+// awaitsUpgradeOn reports whether a shutdown waits until dpkg or rpm has ended on node n. Without a last copy,
+// the app would be down until this node returns.
+func (k keeping) awaitsUpgradeOn(n node.Name) bool {
+	m := k.m
+	if m.phase != PhaseClosing || m.reportOf(k.head, n).phase != PhaseUp {
+		return false
+	}
+	return slices.ContainsFunc(k.kept, func(b *app) bool {
+		return k.asksFor(b) && m.dataOn(b, n).Copy.Failure == appdata.Packaged
+	})
 }
 
 // getsLastChance reports whether a shutdown waits for a standby whose copies fail. The app can't stay, and may have caused the failures itself.

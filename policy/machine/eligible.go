@@ -24,8 +24,7 @@ func (in EligibilityChecked) apply(m *Machine) {
 	if a == nil {
 		return
 	}
-	if in.Err == nil && in.Round == a.recheck.asked && in.Round != a.recheck.passed {
-		a.recheck.passed = in.Round
+	if a.recheck.note(in) {
 		m.touch(a)
 		m.markChanged()
 	}

@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/regent/regent/internal/policy/appdata"
@@ -26,6 +27,16 @@ type recheck struct {
 	heard  int64 // the latest one. It outlasts the owner's heartbeats
 	asked  int64
 	passed int64
+}
+
+// note reports whether this result ends the wait. If the node can't run the check, the last result holds, as it does outside a move.
+func (r *recheck) note(in EligibilityChecked) bool {
+	fails := in.Err != nil && !errors.Is(in.Err, policy.ErrNotChecked)
+	if fails || in.Round != r.asked || in.Round == r.passed {
+		return false
+	}
+	r.passed = in.Round
+	return true
 }
 
 // decideRecheck does not delay a shutdown, because that stops the app anyway.

@@ -84,3 +84,29 @@ func TestAShutdownTriesTheLastCopyAfterAFailedOne(t *testing.T) {
 		}
 	}
 }
+
+func TestAShutdownWaitsForAnUpgradeOnAllStandbys(t *testing.T) {
+	for takes, owner := range map[time.Duration]string{20 * time.Second: "n2", 2 * time.Minute: "n2", 3 * time.Minute: ""} {
+		k := keptOnN1(t)
+		k.on("n2").upgrades, k.on("n3").upgrades = true, true
+		k.node("n1").call(machine.Command{Verb: machine.VerbShutdown})
+		k.run(20 * time.Second)
+		k.want("n1", 0, 0)
+		k.run(takes - 20*time.Second)
+		k.on("n2").upgrades = false
+		k.run(10 * time.Second)
+		k.wantInTrace("n1 exit 0")
+		k.wantOn(owner)
+		if k.losses > 0 {
+			t.Errorf("%v: the move has lost writes", takes)
+		}
+	}
+}
+
+func TestAShutdownWaitsForNoUpgradeIfAStandbyIsReady(t *testing.T) {
+	k := keptOnN1(t)
+	k.on("n2").upgrades = true
+	k.node("n1").call(machine.Command{Verb: machine.VerbShutdown})
+	k.run(2 * time.Second)
+	k.want("n3", 1, 0)
+}

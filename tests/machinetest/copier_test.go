@@ -32,6 +32,7 @@ type copier struct {
 
 	early, last transfer
 	attempt     *attempt // nil: none is under way
+	upgrades    bool     // dpkg is at work
 }
 
 // transfer says how copies go.
@@ -175,6 +176,10 @@ func (c *copier) begin(source appdata.Source) {
 	from := c.kept.copiers[source.Holder]
 	if from == nil {
 		c.end(nil)
+		return
+	}
+	if c.upgrades {
+		c.end(appdata.ErrPackages)
 		return
 	}
 	offered, err := from.offer()

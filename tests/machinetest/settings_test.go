@@ -129,6 +129,17 @@ func TestAMoveWaitsForTheCopyOfTheStandbyWithTheSameSettings(t *testing.T) {
 	}
 }
 
+func TestOtherSettingsAreBetterThanACopyThatHangs(t *testing.T) {
+	k := keptOnN1(t)
+	k.setDiffers(true, "n2")
+	k.on("n3").early, k.on("n3").last = hangingCopy, hangingCopy
+	k.node("n2").call(drain("n1"))
+	k.run(115 * time.Second)
+	k.want("n1", 0, 0)
+	k.run(25 * time.Second)
+	k.want("n2", 1, 0)
+}
+
 func TestOnlyAMuchNewerCopyOutranksTheSameSettings(t *testing.T) {
 	for behind, want := range map[time.Duration]string{0: "n3", 30 * time.Second: "n3", 90 * time.Second: "n2"} {
 		t.Run(behind.String(), func(t *testing.T) {

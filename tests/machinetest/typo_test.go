@@ -16,6 +16,7 @@ type edited struct {
 	*keptCluster
 	savedAt, repairedAt policy.Time // 0: not yet
 	offline             node.Name   // this node fails the check for a cause of its own
+	cannotCheck         node.Name   // this node can't run the check
 	rounds              map[node.Name]int64
 }
 
@@ -78,6 +79,8 @@ func (e *edited) result(n *testNode, app policy.App) machine.EligibilityChecked 
 		result.Err = errors.New("unknown directive")
 	} else if n.name == e.offline {
 		result.Err = errors.New("no network")
+	} else if n.name == e.cannotCheck {
+		result.Err = policy.ErrNotChecked
 	}
 	return result
 }
@@ -148,6 +151,15 @@ func TestAShutdownWaitsForNoCheck(t *testing.T) {
 	withEditedFiles(t, func(e *edited) {
 		e.node("n1").call(machine.Command{Verb: machine.VerbShutdown})
 		e.run(checkTakes / 2)
+		e.want("n2", 1, 0)
+	})
+}
+
+func TestAMoveWaitsForNoCheckThatCannotRun(t *testing.T) {
+	withEditedFiles(t, func(e *edited) {
+		e.cannotCheck = "n2@h"
+		e.node("n2").call(takeMyapp)
+		e.run(10 * time.Second)
 		e.want("n2", 1, 0)
 	})
 }

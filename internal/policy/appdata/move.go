@@ -18,7 +18,7 @@ const (
 	earlyRoundsMax = 3
 	shortRound     = 10 * time.Second // a longer round leaves much for the last one, so another one follows
 	othersMax      = 3 * time.Second  // for the other standbys, when the first has done a round
-	stallMax       = 2 * time.Minute  // for a last round in which no byte moves
+	stallMax       = 2 * time.Minute  // for a last round in which no byte moves, and before a move takes a reserve
 
 	closingEarlyMax = 30 * time.Second
 	closingLastMax  = 4 * time.Minute
@@ -34,6 +34,8 @@ type Progress struct {
 	Done    int   // standbys that have done it
 	Pending int   // standbys that are expected to do it
 	Bytes   int64 // that those have received
+
+	Reserves int // standbys that don't count, because their settings differ
 }
 
 // Move is the part of the node that gives an app away. The zero value is no move.
@@ -41,6 +43,8 @@ type Move struct {
 	round  Round
 	rounds int
 	over   bool // the round is no longer awaited
+
+	takesReserves bool
 
 	began     time.Duration
 	firstDone time.Duration // 0: no standby has done the round
@@ -57,6 +61,9 @@ func (m Move) HoldsStop() bool { return m.rounds > 0 && !m.round.Last && !m.over
 // HoldsRelease reports whether the node must keep its claim, and stay up.
 func (m Move) HoldsRelease() bool { return m.rounds > 0 && !(m.round.Last && m.over) }
 
+// TakesReserves reports whether the standbys with other settings count too, because the copies of the rest have stalled.
+func (m Move) TakesReserves() bool { return m.takesReserves }
+
 // Ask begins a round, if the move is new or the app has just ended.
 func (m *Move) Ask(now time.Duration, hasEnded bool) {
 	if m.rounds == 0 || hasEnded != m.round.Last {
@@ -66,7 +73,7 @@ func (m *Move) Ask(now time.Duration, hasEnded bool) {
 
 func (m *Move) begin(now time.Duration, last bool) {
 	id := max(now.Microseconds(), m.round.ID+1)
-	*m = Move{round: Round{ID: id, Last: last}, rounds: m.rounds + 1, began: now, stirred: now}
+	*m = Move{round: Round{ID: id, Last: last}, rounds: m.rounds + 1, began: now, stirred: now, takesReserves: m.takesReserves}
 }
 
 // Note takes the progress of the present round. It returns when to call it again, or Never.
@@ -83,11 +90,23 @@ func (m *Move) Note(now time.Duration, p Progress) time.Duration {
 	wasOver := m.over
 	m.over = p.Pending == 0 || now >= ends
 	if !m.over {
-		return ends
+		return min(ends, m.noteStall(now, p))
 	}
 	if !wasOver && p.Done > 0 && p.Pace == Patient && m.leavesMuch(now) {
 		m.begin(now, false)
 	}
+	return Never
+}
+
+// noteStall returns when to call it again, or Never.
+func (m *Move) noteStall(now time.Duration, p Progress) time.Duration {
+	if p.Reserves == 0 {
+		return Never
+	}
+	if at := m.stirred + stallMax; now < at {
+		return at
+	}
+	m.takesReserves = true
 	return Never
 }
 

@@ -3,42 +3,83 @@ package main
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/regent/regent/bus"
+	"github.com/regent/regent/internal/policy/announce"
 	"github.com/regent/regent/internal/policy/rehearsal"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
 
-// awaitClients follows a takeover, until the new owner has run the key "announce" of the app's group with success.
-// The owner says when to give up.
-func (c *client) awaitClients(ctx context.Context, app policy.App, owner node.Name) error {
-	done := func() {}
-	defer func() { done() }()
-	for isFirst := true; ; isFirst = false {
-		doc := c.statusOf(ctx, owner)
-		a := doc.FindApp(app)
-		if a == nil && isFirst { // the takeover has succeeded, and most apps lack the key
+// clientsMax covers the longest time in which an owner decides that the command is overdue.
+const clientsMax = announce.Patience + 2*announce.RunMax
+
+// awaitClients follows a move, until the new owner has run the key "announce" of the app's group with success.
+// The status is from before the move, and may be nil.
+func (c *client) awaitClients(ctx context.Context, before *status.Document, app policy.App, owner node.Name) error {
+	fail := func(format string, args ...any) error {
+		return failure(title(c.command), format, args...).withHint("see: regent why " + string(app))
+	}
+	doc := c.statusOf(ctx, owner)
+	awaited := append(announcers(before, app), announcers(doc, app)...) // a member shows the key only while it runs
+	if len(awaited) == 0 {
+		return nil
+	}
+	defer waitsFor(ctx, step{text: fmt.Sprintf("the command announce on %s", owner), app: app})()
+	for began := time.Now(); time.Since(began) < clientsMax; doc = c.statusOf(ctx, owner) {
+		done := 0
+		for _, name := range awaited {
+			switch a := doc.FindApp(name); {
+			case a == nil:
+			case a.State == status.AppStopped, a.Node != owner && a.State == status.AppRunning:
+				return fail("%s has left %s before its clients have followed", name, owner)
+			case a.Node != owner:
+			case a.Announce == policy.AnnounceOverdue:
+				const text = "%s runs on %s, but its clients don't follow. The command announce fails: %s"
+				return fail(text, name, owner, status.OneLine(a.AnnounceError))
+			case a.Announce == policy.AnnounceDone, a.Announce == "" && a.State == status.AppRunning && time.Since(began) > keyGoneAfter:
+				done++
+			}
+		}
+		if done == len(awaited) {
 			return nil
-		}
-		if a == nil || !isFirst && a.Node != owner {
-			return failure("takeover", "%s has left %s before its clients have followed", app, owner).withHint("see: regent why " + string(app))
-		}
-		member := rehearsal.Unannounced(doc, rehearsal.Group(a), owner)
-		if member == nil {
-			return nil
-		}
-		if member.Announce == policy.AnnounceOverdue {
-			const text = "%s runs on %s, but its clients don't follow. The command announce fails: %s"
-			return failure("takeover", text, member.Name, owner, status.OneLine(member.AnnounceError)).
-				withHint("the node keeps trying. Repair the command there, or move the app back")
-		}
-		if isFirst {
-			done = waitsFor(ctx, step{text: fmt.Sprintf("the command announce on %s", owner), app: app})
 		}
 		if !bus.Sleep(ctx, retryPause) {
 			return context.Cause(ctx)
 		}
 	}
+	return fail("%s has moved to %s, but its command announce has not succeeded within %v", app, owner, clientsMax)
+}
+
+// keyGoneAfter is when a running app that shows no announce counts as one whose new owner lacks the key.
+const keyGoneAfter = 10 * time.Second
+
+// announcers returns the members of an app's group that show the key.
+func announcers(doc *status.Document, app policy.App) (names []policy.App) {
+	a := doc.FindApp(app)
+	if a == nil {
+		return nil
+	}
+	for _, name := range rehearsal.Group(a) {
+		if member := doc.FindApp(name); member != nil && member.Announce != "" {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// awaitClientsOfDrain is awaitClients for each app that has left a node. The second status may be nil.
+func (c *client) awaitClientsOfDrain(ctx context.Context, before, after *status.Document, n node.Name) error {
+	for _, was := range before.Apps {
+		now := after.FindApp(was.Name)
+		if was.Node != n || was.Announce == "" || now == nil || now.Node == "" || now.Node == n {
+			continue
+		}
+		if err := c.awaitClients(ctx, before, was.Name, now.Node); err != nil {
+			return err
+		}
+	}
+	return nil
 }

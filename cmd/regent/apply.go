@@ -265,6 +265,11 @@ func (c *client) carryOut(ctx context.Context, doc *status.Document, plan rollou
 			if err := c.ask(ctx, m.To, service.Request{Verb: service.VerbTakeover, App: m.App}, nil); err != nil {
 				return "", withApp(m.App, err)
 			}
+			if len(announcers(doc, m.App)) > 0 {
+				if err := c.awaitClients(ctx, doc, m.App, m.To); err != nil {
+					return "", err
+				}
+			}
 			return fmt.Sprintf("%s has moved to %s", m.App, m.To), nil
 		})
 	}

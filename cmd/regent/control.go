@@ -75,7 +75,7 @@ func (c *client) moveToNextBest(ctx context.Context, doc *status.Document, a *st
 	if err := c.ask(ctx, next, r, nil); err != nil {
 		return err
 	}
-	if err := c.awaitClients(ctx, a.Name, next); err != nil {
+	if err := c.awaitClients(ctx, doc, a.Name, next); err != nil {
 		return err
 	}
 	return printf(c.command, "%s taken over by %s%s\n", a.Name, next, lagText(a, next))

@@ -66,6 +66,10 @@ The command moves the other apps, names the one that stays, and exits with 1.`,
 func (c *client) drain(ctx context.Context, before *status.Document, r service.Request) error {
 	after, err := c.order(ctx, before, r)
 	if err == nil {
+		if err := c.awaitClientsOfDrain(ctx, before, after, r.Node); err != nil {
+			_ = printf(c.command, "%s", movesText(before, after, r.Node)) // err matters more
+			return err
+		}
 		return printf(c.command, "%s", drainedText(before, after, r.Node))
 	}
 	if errors.Is(err, machine.RefuseLosesData) { // the other apps have moved

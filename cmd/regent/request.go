@@ -39,11 +39,12 @@ func (f *requestFlags) send(r service.Request, doneText string) error {
 			return err
 		}
 		var lag string
+		var doc *status.Document // before a takeover
 		switch r.Verb {
 		case service.VerbStart:
 			c.warnIfUnlisted(ctx, f.node, r.App)
 		case service.VerbTakeover:
-			doc, _ := c.remote().FirstStatus(ctx, []node.Name{f.node}, service.AskMax)
+			doc, _ = c.remote().FirstStatus(ctx, []node.Name{f.node}, service.AskMax)
 			if err := refuseForOlderNode(doc.FindApp(r.App), f.node); err != nil {
 				return err
 			}
@@ -54,7 +55,7 @@ func (f *requestFlags) send(r service.Request, doneText string) error {
 			return err
 		}
 		if r.Verb == service.VerbTakeover {
-			if err := c.awaitClients(ctx, r.App, f.node); err != nil {
+			if err := c.awaitClients(ctx, doc, r.App, f.node); err != nil {
 				return err
 			}
 		}

@@ -17,6 +17,8 @@ import (
 type app struct {
 	AppConfig // its Broken, Rechecked and CleanupError are only the first values of fitness
 
+	announceFails bool // see noteAnnounce
+
 	specVersion string // of Spec; kept because it takes long to compute
 	dropped     bool   // removed from the specification, and treated as not loaded
 	awaitsApply bool   // dropped, because only this node's reloaded files have the app in distributed

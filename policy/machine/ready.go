@@ -83,12 +83,22 @@ func (in Checked) apply(m *Machine) {
 		if c := in.Condition; c.Services != "" && c.Interrupted && !a.run.condition.Interrupted {
 			m.emitRun(a, a.run, audit.ServiceDown, strings.TrimPrefix(c.Check, "down: "))
 		}
-		if why := in.Condition.AnnounceError; why != "" && a.run.condition.AnnounceError == "" {
-			m.emitRun(a, a.run, audit.AnnounceFailed, why)
-		}
+		m.noteAnnounce(a, in.Condition)
 		a.run.condition = in.Condition
 		m.markChanged()
 	}
+}
+
+// noteAnnounce writes one event for each series of failures, even if the app restarts meanwhile.
+func (m *Machine) noteAnnounce(a *app, c policy.Condition) {
+	if c.Announce == "" { // the instance has not come to that yet
+		return
+	}
+	fails := c.AnnounceError != ""
+	if fails && !a.announceFails {
+		m.emitRun(a, a.run, audit.AnnounceFailed, c.AnnounceError)
+	}
+	a.announceFails = fails
 }
 
 // readiness returns, for heartbeats, whether this node's instance is not ready, and its health.

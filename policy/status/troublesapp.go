@@ -153,7 +153,7 @@ func (a *App) toRepairAnnounce() string {
 	if a.AnnounceError == "" {
 		return "Wait for it"
 	}
-	return fmt.Sprintf("The node keeps trying. If that does not help, run the command by hand on %s", a.Node)
+	return fmt.Sprintf("The node keeps trying. If that does not help, run the command by hand on %s, with REGENT_APP and REGENT_NODE set", a.Node)
 }
 
 // crashes covers the time between two crashes. It names no node, because the app may move with each of them.

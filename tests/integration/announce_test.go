@@ -81,8 +81,15 @@ func TestAnnounceIsAWantedState(t *testing.T) {
 		t.Errorf("after a restart, the state is %q", state)
 	}
 
+	if events := c.Must("events", "--last", "100"); strings.Count(events, "announce_failed") != 1 {
+		t.Errorf("one outage has given these events:\n%s", events)
+	}
+
 	c.Write("fail", "node2@lxw")
 	takeover := c.Begin("takeover", "myapp", "--to", "node2@lxw")
+	c.did("start node2")
+	c.checkSays(2, why)
+	c.crash()
 	c.did("start node2")
 	c.checkSays(2, why)
 	if takeover.Ended() {

@@ -25,36 +25,49 @@ const (
 // afterFirstSuccess are the pauses in which a late call of the old owner is likely to arrive.
 var afterFirstSuccess = [...]time.Duration{10 * time.Second, 30 * time.Second}
 
-// Schedule follows the runs for one instance.
+// Schedule follows the runs on one owner, also through restarts of the app. Times count from the first run.
 type Schedule struct {
 	Every time.Duration
-	// Inherited says that the command has succeeded for an earlier instance, and that the app has not moved since.
-	Inherited bool
 
 	successes int
 	retry     time.Duration // the last pause after a failure; 0 after a success
 	isOverdue bool
+	last, due time.Duration
 }
 
-// Add takes the result of a run, and returns the pause until the next one. The time counts from the first run.
-func (s *Schedule) Add(succeeded bool, now time.Duration) (pause time.Duration) {
+// Add takes the result of a run.
+func (s *Schedule) Add(succeeded bool, now time.Duration) {
+	s.last = now
 	if !succeeded {
 		s.isOverdue = now >= Patience
 		s.retry = min(max(2*s.retry, firstRetry), s.Every, retryMax)
-		return s.retry
+		s.due = now + s.retry
+		return
 	}
 	s.retry = 0
 	s.successes++
+	pause := s.Every
 	if s.successes <= len(afterFirstSuccess) {
-		return min(afterFirstSuccess[s.successes-1], s.Every)
+		pause = min(afterFirstSuccess[s.successes-1], pause)
 	}
-	return s.Every
+	s.due = now + pause
 }
+
+// Restarted brings the next run forward, because what the command has set up may have ended with the app.
+// A crash loop must not flood a provider, and a failing provider gets no extra call.
+func (s *Schedule) Restarted() {
+	if s.retry == 0 {
+		s.due = min(s.due, s.last+afterFirstSuccess[0])
+	}
+}
+
+// Due returns the time of the next run.
+func (s *Schedule) Due() time.Duration { return s.due }
 
 // State says whether clients have been pointed at this owner.
 func (s *Schedule) State() policy.AnnounceState {
 	switch {
-	case s.successes > 0 || s.Inherited:
+	case s.successes > 0:
 		return policy.AnnounceDone
 	case s.isOverdue:
 		return policy.AnnounceOverdue

@@ -16,8 +16,11 @@ const (
 var (
 	// wordOfArgument also takes URLs, headers and JSON apart.
 	wordOfArgument = regexp.MustCompile(`[^\s=:@?&/,;"'{}]+`)
-	// A script for a shell is mostly code and messages. Its secrets are the values of variables, headers and logins.
+	// A script for a shell is mostly code and messages. Its secrets are the values of variables, headers and logins,
+	// and long words with letters and digits.
 	valueInScript = regexp.MustCompile(`(?i)(?:=|bearer |basic |(?:token|key|secret|password)"?: ?|://[^/\s:]*:|(?:-u|--user) [^\s:]*:|--?(?:token|key|secret|password) )["']?([^\s"'&@;]+)`)
+	keyInScript   = regexp.MustCompile(`[\w+-]*([A-Za-z][\w+-]{6,}\d|\d[\w+-]{6,}[A-Za-z])[\w+-]*`)
+	hostName      = regexp.MustCompile(`^([a-z0-9-]{1,20}\.)+([a-z]{2,10}|\d{1,3})$`)
 	scriptFlag    = regexp.MustCompile(`^-[a-z]*c$`)
 )
 
@@ -34,6 +37,7 @@ func Secrets(command []string, env map[string]string) *strings.Replacer {
 		for _, found := range valueInScript.FindAllStringSubmatch(command[i], -1) {
 			words = append(words, found[1])
 		}
+		words = append(words, keyInScript.FindAllString(command[i], -1)...)
 	}
 	for _, name := range slices.Sorted(maps.Keys(env)) {
 		words = append(words, wordsOf(env[name])...)
@@ -42,7 +46,7 @@ func Secrets(command []string, env map[string]string) *strings.Replacer {
 	slices.SortFunc(words, func(a, b string) int { return cmp.Or(len(b)-len(a), cmp.Compare(a, b)) })
 	var pairs []string
 	for _, word := range words {
-		if len(word) >= secretMin {
+		if len(word) >= secretMin && !hostName.MatchString(word) {
 			pairs = append(pairs, word, hidden)
 		}
 	}
@@ -53,6 +57,8 @@ func Secrets(command []string, env map[string]string) *strings.Replacer {
 func wordsOf(text string) []string {
 	if strings.HasPrefix(text, "--") {
 		_, text, _ = strings.Cut(text, "=") // the name of a flag is no secret
+	} else if len(text) > 2 && text[0] == '-' {
+		text = text[2:]
 	}
 	return append(wordOfArgument.FindAllString(text, -1), text)
 }

@@ -192,7 +192,7 @@ func (r *Reloader) CheckRestart(name policy.App) error {
 		def := r.Runners.definition(c, *app)
 		def.Runs = true
 		return awaitImages(*app, func() error {
-			return samehost.AwaitDisk(examineLimit(*app), func() error { return workload.Of(def).Problems().Err() })
+			return samehost.AwaitDisk(examineLimit(*app), func() error { return workload.Of(def).Problems().OfStart().Err() })
 		})
 	})...)
 }

@@ -106,6 +106,9 @@ func (a *Runners) examine(c *config.Config, name policy.App, isOwner bool) (prob
 		return nil
 	}
 	problems := w.Problems()
+	if isOwner {
+		problems = problems.OfStart()
+	}
 	if isOwner && !a.suspects.hasProblem(name) { // an unmount must not look like a repair
 		problems = problems.Lasting()
 	}

@@ -7,6 +7,8 @@ import (
 	"github.com/regent/regent/manager/run/osproc"
 )
 
+const announceKey = "announce"
+
 // announcement is the key "announce". As a resource, it works for each kind of body.
 type announcement struct {
 	Definition
@@ -25,7 +27,7 @@ func announcementOf(d Definition) []Resource {
 func (a *announcement) Refusal() error { return a.user().Check() }
 
 func (a *announcement) Problems() Problems {
-	return checks{a.Definition}.afterStart(a.programProblems("announce", a.Announce.Command))
+	return checks{a.Definition}.afterStart(a.programProblems(announceKey, a.Announce.Command))
 }
 
 func (a *announcement) Take(h Host, i *run.Instance, s run.Start) (func() error, error) {

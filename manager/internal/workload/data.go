@@ -65,7 +65,7 @@ func (d data) Take(h Host, i *run.Instance, s run.Start) (func() error, error) {
 // checkStart comes before the stamps of a new owner. A node that can't run the app must not outdate the data of one that can.
 func (d data) checkStart(ctx context.Context) error {
 	var err error
-	if !async.Receive(ctx, async.Go(func() { err = Of(d.Definition).Problems().Err() })) { // a disk may hang
+	if !async.Receive(ctx, async.Go(func() { err = Of(d.Definition).Problems().OfStart().Err() })) { // a disk may hang
 		return context.Cause(ctx)
 	}
 	return err

@@ -39,6 +39,11 @@ func (all Problems) Err() error {
 	return lacks.Join(errs...)
 }
 
+// OfStart leaves out the problems that fail no start. An app runs even if nothing can point its clients at it.
+func (all Problems) OfStart() Problems {
+	return slices.DeleteFunc(slices.Clone(all), func(p Problem) bool { return p.Key == announceKey })
+}
+
 // distinct names the user and the directory only once, because all programs of the app share them.
 func (all Problems) distinct() (left Problems) {
 	for _, p := range all {

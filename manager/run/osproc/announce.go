@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/regent/regent/internal/async"
@@ -20,75 +19,79 @@ type Announcer struct {
 	Runner *Runner // needs only its Command, its Groups and its Pool
 	Every  time.Duration
 
-	mu       sync.Mutex
-	doneIn   policy.Epoch  // the epoch of the last success
-	lastBusy chan struct{} // see execChecks.busy. All instances share it, so the command never runs twice here
+	busy    chan struct{} // see execChecks.busy. All instances share it, so the command never runs twice here
+	present ownership
+}
+
+// ownership is what outlasts a restart of the app on the same node.
+type ownership struct {
+	epoch    policy.Epoch
+	schedule announce.Schedule
+	began    time.Time // of the first run
+	failure  string    // of the last run
 }
 
 // Follow runs the command while the instance is ready. Call it before the instance starts, and end() when that has ended.
-// report() gets each failure whose text is new.
+// Only then may the next call come. report() gets each failure whose text is new.
 func (a *Announcer) Follow(i *run.Instance, s run.Start, report func(failure string)) (end func()) {
-	a.mu.Lock()
-	if a.lastBusy == nil {
-		a.lastBusy = make(chan struct{}, 1)
+	if a.busy == nil {
+		a.busy = make(chan struct{}, 1)
 	}
-	schedule := announce.Schedule{Every: a.Every, Inherited: a.doneIn != 0 && a.doneIn == s.Epoch}
-	busy := a.lastBusy
-	a.mu.Unlock()
-
-	i.ShowAnnounce(schedule.State(), "")
+	o := &a.present
+	if o.epoch != s.Epoch || o.began.IsZero() {
+		*o = ownership{epoch: s.Epoch, schedule: announce.Schedule{Every: a.Every}}
+	}
+	o.schedule.Restarted()
+	i.ShowAnnounce(o.schedule.State(), o.failure)
 	stop := async.Start(i.Ending(), func(ctx context.Context) {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		go func() {
-			async.Receive(ctx, i.Gone())
+			async.Receive(ctx, i.Gone()) // after a crash, nothing else ends it before the cleanup
 			cancel()
 		}()
-		if !async.Receive(ctx, i.Started()) {
-			return
-		}
-		lastFailure := ""
-		for began := time.Now(); i.AwaitThaw(ctx); {
-			err := a.runOnce(ctx, i.Awake(), s, busy)
-			if err == errCutShort {
-				continue
-			}
-			failure := ""
-			if err != nil {
-				failure = err.Error()
-			} else {
-				a.noteSuccess(s.Epoch)
-			}
-			pause := schedule.Add(err == nil, time.Since(began))
-			i.ShowAnnounce(schedule.State(), failure)
-			if failure != "" && failure != lastFailure {
-				report(failure)
-			}
-			lastFailure = failure
-			async.Sleep(ctx, pause)
+		if async.Receive(ctx, i.Started()) {
+			a.repeat(ctx, i, s, report)
 		}
 	})
 	return func() {
 		stop()
 		// The command is being killed. If it is stuck in the kernel, it must not hold the app up.
 		_ = samehost.AwaitDisk(time.Second, func() error {
-			busy <- struct{}{}
-			<-busy
+			a.busy <- struct{}{}
+			<-a.busy
 			return nil
 		})
 	}
 }
 
-func (a *Announcer) noteSuccess(epoch policy.Epoch) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.doneIn = epoch
+func (a *Announcer) repeat(ctx context.Context, i *run.Instance, s run.Start, report func(failure string)) {
+	o := &a.present
+	if o.began.IsZero() {
+		o.began = time.Now()
+	}
+	for async.Sleep(ctx, o.schedule.Due()-time.Since(o.began)) && i.AwaitThaw(ctx) {
+		err := a.runOnce(ctx, i.Awake(), s)
+		if err == errCutShort {
+			continue
+		}
+		failure := ""
+		if err != nil {
+			failure = err.Error()
+		}
+		if failure != "" && failure != o.failure {
+			report(failure)
+		}
+		o.failure = failure
+		o.schedule.Add(err == nil, time.Since(o.began))
+		i.ShowAnnounce(o.schedule.State(), failure)
+	}
 }
 
 var errCutShort = errors.New("the app has ended, or the node has lost its lease")
 
 // runOnce kills the command when one of the contexts ends.
-func (a *Announcer) runOnce(instance, awake context.Context, s run.Start, busy chan struct{}) error {
+func (a *Announcer) runOnce(instance, awake context.Context, s run.Start) error {
 	ctx, cancel := context.WithTimeout(awake, announce.RunMax)
 	defer cancel()
 	defer context.AfterFunc(instance, cancel)()
@@ -97,7 +100,7 @@ func (a *Announcer) runOnce(instance, awake context.Context, s run.Start, busy c
 	if err == nil && ctx.Err() == nil {
 		secrets := announce.Secrets(c.Args, c.Env)
 		commands := &execChecks{
-			runner: a.Runner, instance: ctx, start: s, recordAs: "regent@check", id: id, busy: busy,
+			runner: a.Runner, instance: ctx, start: s, recordAs: "regent@check", id: id, busy: a.busy,
 			quote: func(c *child) string { return c.lastLine(secrets) },
 		}
 		err = commands.probe(ctx, c.Args)

@@ -155,6 +155,11 @@ func (h requestHandler) do(ctx context.Context, r service.Request, who access.Ca
 				return nil, err
 			}
 		}
+		if r.AcceptSettings {
+			if err := h.node.standbys.AcceptSettings(ctx, r.App); err != nil {
+				return nil, err
+			}
+		}
 		if r.AcceptData {
 			if err := h.node.acceptData(ctx, r.App); err != nil {
 				return nil, err

@@ -69,7 +69,7 @@ var verbs = map[string]struct {
 	VerbStop:       {[]string{"app", "all", "cluster", "reason", "user"}, checkApp},
 	VerbTakeover:   {[]string{"app", "type", "rehearse", "lose_data"}, checkTakeover},
 	VerbPermit:     {[]string{"app", "permitted", "persist"}, checkPermit},
-	VerbReset:      {[]string{"app", "accept_data", "forget_ports"}, checkApp},
+	VerbReset:      {[]string{"app", "accept_data", "accept_settings", "forget_ports"}, checkApp},
 	VerbRestart:    {[]string{"app", "trigger"}, checkApp},
 	VerbDrain:      {[]string{"node", "for_ms", "force", "lose_data", "reason", "user"}, checkNode},
 	VerbUndrain:    {[]string{"node", "lose_data", "user"}, checkNode},
@@ -146,6 +146,9 @@ type Request struct {
 	// AcceptData lets the app's next start use the data that this node has. It is part of the verb reset for the same reason.
 	AcceptData bool `json:"accept_data,omitempty"`
 
+	// AcceptSettings makes a reset accept the settings of the app in which this node differs from the others.
+	AcceptSettings bool `json:"accept_settings,omitempty"`
+
 	// ForgetPorts makes a reset forget which ports of the app other nodes have reached.
 	ForgetPorts bool `json:"forget_ports,omitempty"`
 
@@ -179,6 +182,8 @@ func (r Request) action() string {
 		return "trigger"
 	case r.Rehearse != nil:
 		return r.Rehearse.Summary()
+	case r.AcceptSettings:
+		return "reset, and accept the settings that differ"
 	case r.ForgetPorts:
 		return "reset, and forget the ports that were reached"
 	case r.AcceptData:

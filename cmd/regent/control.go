@@ -199,10 +199,11 @@ If the cleanup of the app has failed on a node, that node runs the cleanup again
 
 The nodes also forget that they have failed a rehearsal.
 
-If the app's settings differ between the machines, the command accepts that as deliberate.`,
+Settings that differ between the machines still count, unless you add --accept-settings.`,
 		Example: `  regent reset myapp
   regent reset myapp --on regent@b`,
 	})
+	cmd.Flags().BoolVar(&f.request.AcceptSettings, "accept-settings", false, "also accept the settings that differ between the machines as deliberate")
 	cmd.Flags().BoolVar(&f.request.ForgetPorts, "forget-ports", false, "also forget which ports other nodes have reached, after you have closed one on purpose")
 	cmd.Flags().StringVar((*string)(&f.node), "on", "", "reset the app only on `NODE` (default: on all its nodes that are up)")
 	f.target.bind(cmd)
@@ -219,12 +220,14 @@ func (c *client) resetAll(ctx context.Context, doc *status.Document, a *status.A
 			warnf(c.command, "%s is not up, so the app is not reset there", n)
 		}
 	}
-	doc = c.withFreshGroup(ctx, doc, a.Name)
+	if r.AcceptSettings {
+		doc = c.withFreshGroup(ctx, doc, a.Name)
+	}
 	done, err := c.askAll(ctx, nodes, r)
 	for _, n := range done {
 		err = cmp.Or(err, printf(c.command, "%s reset at %s\n", r.App, n))
 	}
-	if err == nil {
+	if err == nil && r.AcceptSettings {
 		err = printf(c.command, "%s", acceptedText(doc.FindApp(a.Name)))
 	}
 	if err == nil && a.State == status.AppStopped {

@@ -9,7 +9,6 @@ import (
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/policy/rehearsal"
-	"github.com/regent/regent/internal/policy/standby"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -30,8 +29,7 @@ func (c *client) withFreshSettings(ctx context.Context, doc *status.Document, fi
 	var looks []look
 	for i := range doc.Apps {
 		a := &doc.Apps[i]
-		hasSettings := a.What != nil && (a.What.Kind == standby.Unit || a.What.Kind == standby.Project)
-		if !hasSettings || a.Node == "" || !fits(a) {
+		if a.What == nil || !a.What.Kind.HasSettings() || a.Node == "" || !fits(a) {
 			continue
 		}
 		for _, n := range slices.Concat(a.Nodes...) {

@@ -30,7 +30,7 @@ const (
 	SettingsOverdue  SettingsState = "overdue"  // a change has not reached all machines in time
 	SettingsChanged  SettingsState = "changed"  // it still may
 	SettingsBaseline SettingsState = "baseline" // each machine has had its own version from the beginning
-	SettingsAccepted SettingsState = "accepted" // by "regent reset"
+	SettingsAccepted SettingsState = "accepted" // by "regent reset --accept-settings"
 )
 
 const settingsNamesMax = 8
@@ -39,7 +39,8 @@ const settingsNamesMax = 8
 func (d *Document) AddSettings(recordOf func(policy.App) *standby.Settings, now policy.Time) {
 	for i := range d.Apps {
 		a := &d.Apps[i]
-		if a.Node == "" || len(a.Candidates) < 2 {
+		hasNone := a.What != nil && !a.What.Kind.HasSettings() // the record outlasts a change of the kind
+		if hasNone || a.Node == "" || len(a.Candidates) < 2 {
 			continue
 		}
 		record := recordOf(a.Name)
@@ -147,7 +148,7 @@ func (d *Document) UnlikeLinesOfGroup(a *App, n node.Name) (lines []string) {
 }
 
 func (f *finder) settings(a *App) {
-	accept := "If the difference is deliberate, run: regent reset " + string(a.Name)
+	accept := "If the difference is deliberate, run: regent reset " + string(a.Name) + " --accept-settings"
 	const toCopy = "Copy the change to all machines, or add the directory to the key data. "
 	for _, s := range a.Settings {
 		t := trouble.Trouble{Kind: trouble.StandbyDiffers, App: a.Name, Node: s.Node, Text: fmt.Sprintf("%s: %s", a.Name, a.SettingsText(s))}

@@ -37,7 +37,23 @@ func TestAChangeOfTheSettingsFailsTheCheckAfterItsGrace(t *testing.T) {
 	look(a, "3")
 	expect(due-1, "2", trouble.Notice, "after a change on n1@a. The check fails 5 minutes after the change")
 	expect(due, "2", trouble.Degraded, "Copy the change to all machines, or add the directory to the key data")
+	expect(due, "2", trouble.Degraded, "run: regent reset web --accept-settings")
 	expect(due, "1", trouble.Notice, "differs") // that release does not report
 	record = record.WithAccepted(b)
 	expect(due, "2", "", "")
+}
+
+func TestTheRecordOfAFormerUnitDoesNotCount(t *testing.T) {
+	const a, b = "n1@a", "n2@b"
+	var record standby.Settings
+	for _, n := range []node.Name{a, b} {
+		record = record.WithLook(n, standby.Look{Sums: map[string]string{"file /etc/web": string(n)}}, []node.Name{a, b}, 1)
+	}
+	for kind, want := range map[standby.Kind]int{standby.Unit: 1, standby.Project: 1, standby.Program: 0} {
+		d := Document{Apps: []App{{Name: "web", Node: a, What: &standby.What{Kind: kind}, Candidates: []Candidate{{Node: a}, {Node: b}}}}}
+		d.AddSettings(func(policy.App) *standby.Settings { return &record }, 1)
+		if got := d.Apps[0].Settings; len(got) != want {
+			t.Errorf("a %s has %v", kind, got)
+		}
+	}
 }

@@ -102,6 +102,20 @@ func TestSettingsOfDebianServices(t *testing.T) {
 	}
 	contains(t, c.c.despite(t, electing, "sudo regent takeover web --to regent@b"), differs)
 	c.c.fails(t, "sudo regent status --check", certificate+" on regent@a differs")
-	contains(t, c.c.despite(t, electing, "sudo regent reset web"), "accepted as deliberate")
+	contains(t, c.c.despite(t, electing, "sudo regent reset web --accept-settings"), "accepted as deliberate")
 	c.c.awaits(t, checkSays, "all is well")
+}
+
+// TestOnlyTheFlagAcceptsSettings resets an app as after a crash, which must not hide a forgotten change.
+func TestOnlyTheFlagAcceptsSettings(t *testing.T) {
+	t.Parallel()
+	c := bootCluster(t, "nginx")
+	c.start(t, "{unit: nginx.service}", "echo \"# $(uname -n)\" >/etc/nginx/conf.d/own.conf")
+	c.settle(t)
+	const differs = "the file /etc/nginx/conf.d/own.conf on regent@b differs"
+	c.a.awaits(t, "sudo regent status", differs)
+	c.a.despite(t, electing, "sudo regent reset web")
+	contains(t, c.a.run(t, "sudo regent status"), differs)
+	contains(t, c.a.despite(t, electing, "sudo regent reset web --accept-settings"), "accepted as deliberate: "+differs)
+	c.a.awaits(t, "sudo regent status | grep -q own.conf || echo gone", "gone")
 }

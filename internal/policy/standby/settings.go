@@ -21,6 +21,9 @@ const SettingsMax = 1000
 // Unreadable is the sum of a setting that a node can't read now. It is like any other sum. The sum of a missing setting is empty.
 const Unreadable = "?"
 
+// HasSettings reports whether the nodes compare the settings of such an app.
+func (k Kind) HasSettings() bool { return k == Unit || k == Project }
+
 // Settings is the value of the key settings.APP. Its methods leave the maps of their receiver as they are.
 type Settings struct {
 	V     policy.VersionField    `json:"v"`
@@ -45,7 +48,7 @@ type Setting struct {
 	Changes   map[node.Name]Change `json:"changes,omitempty"`   // since the nodes last agreed, or since the baseline
 	Accepted  []node.Name          `json:"accepted,omitempty"`  // these nodes may differ from all others
 	Own       bool                 `json:"own,omitempty"`       // the machines had their own versions before the changes
-	Generated bool                 `json:"generated,omitempty"` // the service has written it during a start or a stop
+	Generated bool                 `json:"generated,omitempty"` // its package has written it, or the service during a start or a stop
 }
 
 // Change is the first change of a setting on one node.
@@ -82,6 +85,8 @@ func (s Setting) hasChanged(n node.Name) bool {
 	return has
 }
 
+func (s Setting) isUndone(n node.Name) bool { return s.hasChanged(n) && s.Changes[n].Was == s.sumOn(n) }
+
 func (s Setting) equal(o Setting) bool {
 	return s.Sum == o.Sum && s.Own == o.Own && s.Generated == o.Generated &&
 		maps.Equal(s.Odd, o.Odd) && maps.Equal(s.Changes, o.Changes) && slices.Equal(s.Accepted, o.Accepted)
@@ -112,8 +117,11 @@ func (r Settings) WithLook(n node.Name, look Look, listed []node.Name, now polic
 		switch {
 		case !known || last.Source != look.Source:
 			delete(s.Changes, n)
+			if !r.knows(name, sum) { // nobody has accepted this version
+				s.Accepted = nil
+			}
 		case was == sum, was == Unreadable, sum == Unreadable, last.Cookie != look.Cookie:
-		case look.Generated[name]:
+		case look.Generated[name] && !s.isUndone(n):
 			s.Generated = true
 		default:
 			s.noteChange(n, Change{was, now}, nodes)
@@ -126,6 +134,11 @@ func (r Settings) WithLook(n node.Name, look Look, listed []node.Name, now polic
 		}
 	}
 	return next
+}
+
+// knows reports whether a node has this version of a setting.
+func (r Settings) knows(name, sum string) bool {
+	return slices.ContainsFunc(r.nodes(), func(n node.Name) bool { return r.All[name].sumOn(n) == sum })
 }
 
 func (r Settings) names() []string { return slices.Sorted(maps.Keys(r.All)) }

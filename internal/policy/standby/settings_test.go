@@ -95,6 +95,9 @@ func TestOnlyAChangeThatHasNotReachedAllMachinesCounts(t *testing.T) {
 		{"a change outlasts the cookie", own + "a=4 a=7$ b=8$ c=9$", "[a] [a]"},
 		{"so does an acceptance", own + "ok:a a=7$ b=8$ c=9$", "accepted accepted"},
 		{"a machine is installed anew", own + "b=4+", "own own"},
+		{"an acceptance does not cover a new machine", own + "ok:a ok:b ok:c b=4+", "own own"},
+		{"unless that has a known version", own + "ok:a ok:b ok:c b=2+", "accepted accepted"},
+		{"an edit of a file of the package is undone", own + "a=4 a=1!", "own own"},
 		{"a file can't be read for a while", own + "b=? b=2 c=?", "own same"},
 		{"the forgotten node leaves", own + "a=4 b=5 -c a=4 a=6", "[a] same"},
 	} {

@@ -34,7 +34,7 @@ type Service struct {
 // File is one file of the settings.
 type File struct {
 	Sum       string // has no key; may be standby.Unreadable
-	Generated bool
+	Generated bool   // the service or an upgrade has written it
 }
 
 // Rest is the name of all files beyond standby.SettingsMax together.
@@ -59,8 +59,9 @@ type Finder struct {
 
 type content struct {
 	File
-	info  fs.FileInfo
-	names []string // other files
+	info     fs.FileInfo
+	names    []string // other files
+	isEdited bool     // it is not as its package has it
 }
 
 // Find returns the files by their paths. It fails while a package manager is at work, or does not answer.
@@ -164,7 +165,9 @@ func (w *walk) read(file string, info fs.FileInfo) content {
 	if err != nil {
 		return unreadable
 	}
-	c := content{File: File{Sum: sumOf(text), Generated: w.HasWritten(info.ModTime())}, info: info}
+	c := content{File: File{Sum: sumOf(text)}, info: info, isEdited: !w.packages.hasBrought(file, text)}
+	isUpgrade := !c.isEdited && !old.isEdited // machines get it hours or days apart
+	c.Generated = isUpgrade || w.HasWritten(info.ModTime())
 	isProgram := bytes.HasPrefix(text, []byte("#!")) || bytes.IndexByte(text, 0) >= 0
 	if !isProgram && len(text) <= textMax {
 		c.names = namedBySettings(string(text))

@@ -1,6 +1,7 @@
 package etc
 
 import (
+	"crypto/md5"
 	"fmt"
 	"maps"
 	"os"
@@ -144,6 +145,30 @@ func TestDebianPackages(t *testing.T) {
 	}
 }
 
+func TestAnUpgradeOfThePackageIsNoEdit(t *testing.T) {
+	needs(t, "dpkg-query")
+	const unitFile, conffile = "/lib/systemd/system/web.service", "/etc/web/web.conf"
+	m := newMachine(t, map[string]string{"/var/lib/dpkg/info/web.list": unitFile + "\n" + conffile + "\n"})
+	s := Service{Files: []string{unitFile}, Packaged: []string{unitFile}}
+	install := func(version string) {
+		m.write(unitFile, version)
+		m.write(conffile, version)
+		m.write("/var/lib/dpkg/status", fmt.Sprintf("Package: web\nStatus: install ok installed\nVersion: %s\nArchitecture: all\nMaintainer: m\n"+
+			"Conffiles:\n %s %x\nDescription: d\n\n", version, conffile, md5.Sum([]byte(version))))
+	}
+	install("1")
+	m.find(s)
+	install("1.1")
+	if files := m.find(s); !files[unitFile].Generated || !files[conffile].Generated {
+		t.Errorf("the upgrade counts as an edit: %v", files)
+	}
+	for _, text := range []string{"an edit", "1.1"} { // the way back to the package's version is an edit too
+		if m.write(conffile, text); m.find(s)[conffile].Generated {
+			t.Errorf("%q counts as an upgrade", text)
+		}
+	}
+}
+
 func TestRPMPackages(t *testing.T) {
 	needs(t, "rpmbuild")
 	m, dir := newMachine(t, packagedFiles), t.TempDir()
@@ -159,7 +184,7 @@ Requires: web-filesystem = 1
 Summary: s
 %description filesystem
 %install
-mkdir -p %{buildroot}/etc/web %{buildroot}/usr/sbin; touch %{buildroot}/usr/sbin/web
+mkdir -p %{buildroot}/etc/web %{buildroot}/usr/sbin; touch %{buildroot}/usr/sbin/web %{buildroot}/etc/web/web.conf
 %files
 /usr/sbin/web
 %files filesystem
@@ -169,5 +194,11 @@ mkdir -p %{buildroot}/etc/web %{buildroot}/usr/sbin; touch %{buildroot}/usr/sbin
 	if out, err := exec.Command("sh", "-c", script, "sh", m.Root, dir).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	m.expect(Service{Packaged: []string{"/usr/sbin/web"}}, "/etc/web/added.conf")
+	s := Service{Packaged: []string{"/usr/sbin/web"}}
+	m.expect(s, "/etc/web/added.conf")
+
+	m.write("/etc/web/web.conf", "")
+	if files := m.find(s); !files["/etc/web/web.conf"].Generated || files["/etc/web/added.conf"].Generated {
+		t.Errorf("only web.conf is from the package: %v", files)
+	}
 }

@@ -2,6 +2,8 @@ package etc
 
 import (
 	"context"
+	"crypto/md5"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"os"
@@ -21,17 +23,19 @@ type manager struct {
 	databases []string // one of them changes with each installation
 	rootFlag  string
 
-	owner, needs, files []string
+	owner, needs, files, digests []string
 }
 
 var managers = []manager{
 	{
 		program: "dpkg-query", databases: []string{"/var/lib/dpkg/status"}, rootFlag: "--admindir=%s/var/lib/dpkg",
 		owner: []string{"--search"}, needs: []string{"--show", "--showformat=${Essential}|${Depends}"}, files: []string{"--listfiles"},
+		digests: []string{"--show", "--showformat=${Conffiles}"},
 	},
 	{
 		program: "rpm", databases: []string{"/var/lib/rpm/rpmdb.sqlite", "/var/lib/rpm/Packages", "/var/lib/rpm/Packages.db", "/usr/lib/sysimage/rpm/rpmdb.sqlite"}, rootFlag: "--dbpath=%s/var/lib/rpm",
 		owner: []string{"--query", `--queryformat=%{NAME}: \n`, "--file"}, needs: []string{"--query", "--requires"}, files: []string{"--query", "--list"},
+		digests: []string{"--query", `--queryformat=[%{FILENAMES} %{FILEDIGESTS}\n]`},
 	},
 }
 
@@ -39,6 +43,16 @@ var managers = []manager{
 type packages struct {
 	question string
 	paths    []string
+	owned    []string          // those of the service's own files that a package has
+	digests  map[string]string // of the files in /etc, as their packages have them
+}
+
+// hasBrought reports whether a file is as its package has it.
+func (p *packages) hasBrought(file string, text []byte) bool {
+	if digest, has := p.digests[file]; has {
+		return digest == fmt.Sprintf("%x", sha256.Sum256(text)) || digest == fmt.Sprintf("%x", md5.Sum(text))
+	}
+	return slices.Contains(p.owned, file) // an edit of such a unit file would not outlast an upgrade
 }
 
 // asking keeps thirty units from starting thirty queries at once.
@@ -61,16 +75,18 @@ func (p *packages) settings(root string, files []string) (_ []string, ok bool) {
 	}
 	asking.Lock()
 	defer asking.Unlock()
-	var paths []string
+	var paths, owned []string
+	digests := map[string]string{}
 	for _, m := range present {
-		q := query{manager: m, root: root}
+		q := query{manager: m, root: root, found: digests}
 		paths = append(paths, q.settings(files)...)
 		if q.failed {
 			return nil, false
 		}
+		owned = append(owned, q.owned...)
 	}
 	slices.Sort(paths)
-	p.question, p.paths = question, slices.Compact(paths)
+	*p = packages{question, slices.Compact(paths), owned, digests}
 	return p.paths, true
 }
 
@@ -94,6 +110,8 @@ func (m manager) state(root string) string {
 type query struct {
 	manager
 	root   string
+	found  map[string]string // gets the digests
+	owned  []string
 	failed bool
 }
 
@@ -135,6 +153,7 @@ func (q *query) settings(files []string) (paths []string) {
 	for _, file := range files {
 		if name := q.ownerOf(file); name != "" {
 			add(name)
+			q.owned = append(q.owned, file)
 		}
 	}
 	for i := 0; i < len(names); i++ { // the list grows
@@ -148,8 +167,17 @@ func (q *query) settings(files []string) (paths []string) {
 			}
 		}
 		paths = append(paths, settingsOfPackage(names[i], strings.Split(q.ask(q.files, names[i]), "\n"))...)
+		q.noteDigests(names[i])
 	}
 	return paths
+}
+
+func (q *query) noteDigests(name string) {
+	for line := range strings.Lines(q.ask(q.digests, name)) {
+		if words := strings.Fields(strings.Clone(line)); len(words) > 1 && isBelow(words[0], "/etc") {
+			q.found[words[0]] = words[1]
+		}
+	}
 }
 
 // ownerOf tries both names of a file, because /lib is a link to /usr/lib.

@@ -159,9 +159,10 @@ func (s *Standbys) reportSettings(ctx context.Context, app policy.App) {
 	last.record, last.look, last.listed, last.owns = record, look, nodes, owns
 }
 
-// acceptSettings accepts what differs between this node and the others now.
-func (s *Standbys) acceptSettings(ctx context.Context, a *status.App) error {
-	if !s.comparesSettings(s.Agent.Config(), a) {
+// AcceptSettings accepts what differs between this node and the others now.
+func (s *Standbys) AcceptSettings(ctx context.Context, app policy.App) error {
+	a := s.view().FindApp(app)
+	if a == nil || !s.comparesSettings(s.Agent.Config(), a) {
 		return nil
 	}
 	s.fingerprint(ctx, []policy.App{a.Name})

@@ -89,14 +89,11 @@ func (s *Standbys) WhyNotTakeOver(app policy.App) string {
 	return ""
 }
 
-// Reset forgets that this node has failed a rehearsal of the app, and accepts the settings in which it differs.
+// Reset forgets that this node has failed a rehearsal of the app.
 func (s *Standbys) Reset(ctx context.Context, app policy.App) error {
 	a := s.view().FindApp(app)
-	if a == nil {
+	if a == nil || s.record(rehearsal.Group(a)[0]).Results[s.Self].Failure == "" {
 		return nil
-	}
-	if err := s.acceptSettings(ctx, a); err != nil || s.record(rehearsal.Group(a)[0]).Results[s.Self].Failure == "" {
-		return err
 	}
 	return s.change(ctx, rehearsal.Group(a)[0], func(r standby.Record) standby.Record { return r.WithoutFailure(s.Self) })
 }

@@ -160,7 +160,7 @@ func (f *finder) settings(a *App) {
 		case SettingsChanged:
 			t.Advice = fmt.Sprintf("The check fails %.0f minutes after the change, at %s. %s%s", standby.SettingsGrace.Minutes(), f.TimeText(s.Due), toCopy, accept)
 		default:
-			t.Advice = "Each machine has its own version, which is normal for keys and host names. " + accept
+			t.Advice = "That is normal for keys and host names. Otherwise copy the right version to all machines. " + accept
 		}
 		f.add(t)
 	}

@@ -161,6 +161,8 @@ func TestEachCopyOfABusyAppIsOneInstant(t *testing.T) {
 	p.request.Targets = append(p.request.Targets, Target{Path: p.base + "/b/second"})
 	p.random("one/db", 4<<20)
 	p.random("quiet/large", 8<<20)
+	// On a slow machine a transfer may be spoiled, and then each smaller file that is recent gets into the shadow.
+	p.must(os.Truncate(p.source+"/quiet/large", largeFile+1))
 	p.calm()
 	first, second := p.open("one/db"), p.open("../second/db")
 	app.run(func(n int) {

@@ -28,18 +28,28 @@ func (c *client) awaitClients(ctx context.Context, before *status.Document, app 
 		return nil
 	}
 	defer waitsFor(ctx, step{text: fmt.Sprintf("the command announce on %s", owner), app: app})()
+	hasKey := map[policy.App]bool{} // on the new owner
 	for began := time.Now(); time.Since(began) < clientsMax; doc = c.statusOf(ctx, owner) {
+		if doc == nil { // the owner may be lost
+			doc, _ = c.status(ctx) // then the next round tries again
+		}
 		done := 0
 		for _, name := range awaited {
 			switch a := doc.FindApp(name); {
 			case a == nil:
-			case a.State == status.AppStopped, a.Node != owner && a.State == status.AppRunning:
+			case a.State == status.AppStopped:
+				return fail("%s was stopped before its clients have followed", name)
+			case a.Node != owner && a.State == status.AppRunning:
 				return fail("%s has left %s before its clients have followed", name, owner)
 			case a.Node != owner:
 			case a.Announce == policy.AnnounceOverdue:
 				const text = "%s runs on %s, but its clients don't follow. The command announce fails: %s"
 				return fail(text, name, owner, status.OneLine(a.AnnounceError))
-			case a.Announce == policy.AnnounceDone, a.Announce == "" && a.State == status.AppRunning && time.Since(began) > keyGoneAfter:
+			case a.Announce == policy.AnnounceDone:
+				done++
+			case a.Announce != "":
+				hasKey[name] = true
+			case !hasKey[name] && a.State == status.AppRunning && time.Since(began) > keyGoneAfter:
 				done++
 			}
 		}
@@ -74,7 +84,11 @@ func announcers(doc *status.Document, app policy.App) (names []policy.App) {
 func (c *client) awaitClientsOfDrain(ctx context.Context, before, after *status.Document, n node.Name) error {
 	for _, was := range before.Apps {
 		now := after.FindApp(was.Name)
-		if was.Node != n || was.Announce == "" || now == nil || now.Node == "" || now.Node == n {
+		if now == nil || now.Node == "" || now.Node == n {
+			continue
+		}
+		hasLeft := was.Node == n || was.Node == "" && now.From == n // it may have waited for a restart
+		if !hasLeft || was.Announce == "" && now.Announce == "" {
 			continue
 		}
 		if err := c.awaitClients(ctx, before, was.Name, now.Node); err != nil {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -66,11 +67,9 @@ The command moves the other apps, names the one that stays, and exits with 1.`,
 func (c *client) drain(ctx context.Context, before *status.Document, r service.Request) error {
 	after, err := c.order(ctx, before, r)
 	if err == nil {
-		if err := c.awaitClientsOfDrain(ctx, before, after, r.Node); err != nil {
-			_ = printf(c.command, "%s", movesText(before, after, r.Node)) // err matters more
-			return err
-		}
-		return printf(c.command, "%s", drainedText(before, after, r.Node))
+		unfollowed := c.awaitClientsOfDrain(ctx, before, after, r.Node)
+		printErr := printf(c.command, "%s", drainedText(before, after, r.Node))
+		return cmp.Or(unfollowed, printErr)
 	}
 	if errors.Is(err, machine.RefuseLosesData) { // the other apps have moved
 		if after, _ = c.status(ctx); after != nil {

@@ -36,7 +36,7 @@ func TestSchedule(t *testing.T) {
 		{time.Minute, "------+++", []int{0, 2, 6, 14, 30, 62, 122, 132, 162}, policy.AnnounceDone},
 		{time.Minute, "+++--+-+", []int{0, 10, 40, 100, 102, 106, 166, 168}, policy.AnnounceDone},
 		{time.Minute, "R+++R+R+", []int{0, 10, 40, 50, 60}, policy.AnnounceDone},
-		{time.Minute, "-R-R-R-R-R-", []int{0, 2, 6, 14, 30, 62}, policy.AnnounceOverdue},
+		{time.Minute, "-R-R-R-R-R-R-R-R-", []int{0, 2, 6, 14, 24, 34, 44, 54, 64}, policy.AnnounceOverdue},
 		{time.Hour, "-----------", []int{0, 2, 6, 14, 30, 62, 126, 254, 510, 810, 1110}, policy.AnnounceOverdue},
 	} {
 		s := Schedule{Every: c.every}
@@ -58,6 +58,7 @@ func TestSecrets(t *testing.T) {
 		{[]string{"/bin/sh", "-ec", `T=abc123def; curl -u me:hunter22 api || echo "the provider refuses $T"`}, "the provider refuses abc123def hunter22", "the provider refuses (hidden) (hidden)"},
 		{[]string{"sh", "-c", "nsupdate -y hmac-sha256:web:c2VjcmV0S2V5 /update/k1k2k3k4k5"}, "c2VjcmV0S2V5 or k1k2k3k4k5 is REFUSED", "(hidden) or (hidden) is REFUSED"},
 		{[]string{"point", "-pswordfish", "https://api.example.com/"}, "api.example.com refuses swordfish", "api.example.com refuses (hidden)"},
+		{[]string{"point", "--password=correct.horse.battery"}, "bad correct.horse.battery", "bad (hidden)"},
 		{[]string{"point"}, "from-the-env has expired on eth0", "(hidden) has expired on eth0"},
 	} {
 		env := map[string]string{"TOKEN": "from-the-env", "LINK": "eth0"}

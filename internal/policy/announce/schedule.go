@@ -54,12 +54,8 @@ func (s *Schedule) Add(succeeded bool, now time.Duration) {
 }
 
 // Restarted brings the next run forward, because what the command has set up may have ended with the app.
-// A crash loop must not flood a provider, and a failing provider gets no extra call.
-func (s *Schedule) Restarted() {
-	if s.retry == 0 {
-		s.due = min(s.due, s.last+afterFirstSuccess[0])
-	}
-}
+// A crash loop must not flood a provider.
+func (s *Schedule) Restarted() { s.due = min(s.due, s.last+afterFirstSuccess[0]) }
 
 // Due returns the time of the next run.
 func (s *Schedule) Due() time.Duration { return s.due }

@@ -20,7 +20,7 @@ var (
 	// and long words with letters and digits.
 	valueInScript = regexp.MustCompile(`(?i)(?:=|bearer |basic |(?:token|key|secret|password)"?: ?|://[^/\s:]*:|(?:-u|--user) [^\s:]*:|--?(?:token|key|secret|password) )["']?([^\s"'&@;]+)`)
 	keyInScript   = regexp.MustCompile(`[\w+-]*([A-Za-z][\w+-]{6,}\d|\d[\w+-]{6,}[A-Za-z])[\w+-]*`)
-	hostName      = regexp.MustCompile(`^([a-z0-9-]{1,20}\.)+([a-z]{2,10}|\d{1,3})$`)
+	hostOfURL     = regexp.MustCompile(`://(?:[^/\s]*@)?([^/\s:?"']+)`)
 	scriptFlag    = regexp.MustCompile(`^-[a-z]*c$`)
 )
 
@@ -44,9 +44,13 @@ func Secrets(command []string, env map[string]string) *strings.Replacer {
 	}
 	// At each place, the replacer takes the first word that matches.
 	slices.SortFunc(words, func(a, b string) int { return cmp.Or(len(b)-len(a), cmp.Compare(a, b)) })
+	hosts := map[string]bool{} // an error is of little use without them
+	for _, found := range hostOfURL.FindAllStringSubmatch(strings.Join(command, " "), -1) {
+		hosts[found[1]] = true
+	}
 	var pairs []string
 	for _, word := range words {
-		if len(word) >= secretMin && !hostName.MatchString(word) {
+		if len(word) >= secretMin && !hosts[word] {
 			pairs = append(pairs, word, hidden)
 		}
 	}

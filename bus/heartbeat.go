@@ -199,7 +199,8 @@ func sanitizeApps(in []machine.AppHeartbeat) (apps []machine.AppHeartbeat) {
 		inOrder := len(apps) == 0 || apps[len(apps)-1].App < a.App // senders sort, so this removes duplicates
 		if err == nil && inOrder && max(a.Epoch, a.Run, a.Given) <= policy.EpochMax {
 			a.StatusText, a.Check = truncateText(a.StatusText), truncateText(a.Check)
-			a.Announce, a.AnnounceError = labelOrEmpty(a.Announce, idMax), truncateText(a.AnnounceError)
+			a.Announce = labelOrEmpty(a.Announce, idMax)
+			a.AnnounceError = truncateText(a.AnnounceError)
 			a.Services = truncateAt(servicesMax, a.Services)
 			a.Type, _ = policy.ParseRestartType(string(a.Type))
 			a.Unable, a.Error = truncateText(a.Unable), truncateText(a.Error)

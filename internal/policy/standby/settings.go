@@ -101,7 +101,8 @@ func (r Settings) Equal(o Settings) bool {
 func (r Settings) WithLook(n node.Name, look Look, listed []node.Name, now policy.Time) Settings {
 	last, known := r.Nodes[n]
 	next := r
-	next.Nodes, next.All = map[node.Name]Reporter{n: look.Reporter}, map[string]Setting{}
+	next.Nodes = map[node.Name]Reporter{n: look.Reporter}
+	next.All = map[string]Setting{}
 	for _, other := range listed {
 		if reporter, has := r.Nodes[other]; has && other != n {
 			next.Nodes[other] = reporter
@@ -187,7 +188,8 @@ func (s Setting) settled(nodes []node.Name) Setting {
 		return Setting{Sum: s.Sum, Odd: s.Odd}
 	}
 	if len(s.Changes) == 0 || len(s.Changes) == len(nodes) && (s.Own || s.isMadeOnEach(nodes)) {
-		s.Changes, s.Own = nil, true
+		s.Changes = nil
+		s.Own = true
 	}
 	return s
 }
@@ -228,7 +230,8 @@ func (r Settings) WithAccepted(n node.Name) Settings {
 		}
 		s.Accepted = slices.Sorted(slices.Values(append(slices.Clone(s.Accepted), n)))
 		if !anyPair(nodes, func(a, b node.Name) bool { return s.differs(a, b) && !s.accepts(a, b) }) {
-			s.Changes, s.Own = nil, true
+			s.Changes = nil
+			s.Own = true
 		}
 		r.All[name] = s
 	}

@@ -74,7 +74,8 @@ func (r *Reloader) Settings(name policy.App) (_ standby.Look, ok bool) {
 			look.Sums[setting] = keyed(string(name) + "\x00" + setting + "\x00" + sum)
 		}
 	}
-	look.Cookie, look.Source = keys.Fingerprint(), sourceOf(app)
+	look.Cookie = keys.Fingerprint()
+	look.Source = sourceOf(app)
 	return look, ok
 }
 

@@ -17,16 +17,11 @@ import (
 	"github.com/regent/regent/policy/config"
 )
 
-// TestReferenceIsCurrent compares docs/commands.md and the tables of docs/reference.md with the code.
+// TestReferenceIsCurrent compares the index and the tables of docs/reference.md with the code.
 // With -rewrite it updates them.
 func TestReferenceIsCurrent(t *testing.T) {
-	t.Setenv("REGENT_CLUSTER", "") // it would be the default of --cluster
-	checkGenerated(t, "../../docs/commands.md", map[string]string{
-		"index":            commandIndex(newRoot()),
-		"connection flags": flagTable(connectionFlagRows()),
-		"commands":         commandSections(newRoot()),
-	})
 	checkGenerated(t, "../../docs/reference.md", map[string]string{
+		"commands":    commandIndex(newRoot()),
 		"app states":  constantTable(t, "policy/status/document.go", "AppState", "state"),
 		"node states": constantTable(t, "policy/status/document.go", "NodeState", "state"),
 		"events":      constantTable(t, "policy/audit/event.go", "EventType", "type"),

@@ -18,7 +18,6 @@ var ranBy = map[string]string{
 	"docs/production.md":          "TestProductionChecklist in tests/install",
 	"docs/unattended.md":          "TestUnattendedInstall in tests/install",
 	"docs/nats-cli.md":            "TestGuides, TestTypedCommands and TestBackupAndRestoreOfAppData in tests/integration",
-	"docs/commands.md":            "not run: these are the examples of the help, which TestTypedCommandsParse in cmd/regent parses",
 	"docs/configuration.md":       "TestNight… in tests/external",
 	"docs/run.md":                 "TestDocumentedLines in tests/run",
 	"docs/quickstart.md":          "TestQuickstart in tests/integration",

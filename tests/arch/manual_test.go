@@ -59,7 +59,7 @@ func TestProgramSendsNobodyToTheDevelopersPages(t *testing.T) {
 			continue
 		}
 		ast.Inspect(f.ast, func(n ast.Node) bool {
-			if text, ok := n.(*ast.BasicLit); ok && leadsToDev("docs/commands.md", text.Value) {
+			if text, ok := n.(*ast.BasicLit); ok && leadsToDev(reference, text.Value) {
 				t.Errorf("%s: %s", f.path, text.Value)
 			}
 			return true

@@ -1,0 +1,42 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+)
+
+// commandIndex is the index of docs/reference.md. It has one list for each section of the help.
+func commandIndex(root *cobra.Command) string {
+	var b strings.Builder
+	for _, g := range root.Groups() {
+		fmt.Fprintf(&b, "%s\n\n", g.Title)
+		for _, top := range root.Commands() {
+			for _, c := range withSubcommands(top) {
+				heading := top.GroupID
+				if root.ContainsGroup(c.GroupID) { // a subcommand may be for experts
+					heading = c.GroupID
+				}
+				if heading == g.ID && !c.HasSubCommands() {
+					fmt.Fprintf(&b, "- `%s`: %s\n", title(c), inMarkdown(c.Short))
+				}
+			}
+		}
+		b.WriteString("\n")
+	}
+	return b.String()
+}
+
+func withSubcommands(c *cobra.Command) []*cobra.Command {
+	if c.Hidden {
+		return nil
+	}
+	all := []*cobra.Command{c}
+	for _, sub := range c.Commands() {
+		all = append(all, withSubcommands(sub)...)
+	}
+	return all
+}
+
+var inMarkdown = strings.NewReplacer("|", `\|`, "*", `\*`, "<", `\<`, "~", `\~`, "$", `\$`).Replace

@@ -67,6 +67,7 @@ func (d *decoder) finishApps(c *Config) {
 		apps[s.App] = newApp(s.App, c.Rules)
 	}
 	if !d.readApps(apps) {
+		d.resolveHosts(c)
 		return // further errors would only be about the missing defaults
 	}
 	c.Apps = convert(sortedKeys(apps), func(name policy.App) App { return d.expandRestartWhen(apps[name]) })

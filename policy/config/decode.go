@@ -25,7 +25,7 @@ type decoder struct {
 	apps       []tree.Value // the value of "apps" in each file, not decoded yet
 	defaults   []tree.Value // the same for "defaults"
 	strays     []stray
-	hostsAt    map[node.Name]Position // host names in the lists of apps
+	hostsAt    map[node.Name]Position // host names that stand for nodes
 	entryAt    map[entryID]Position
 	includedAt map[policy.App][]Position // positions of the elements of App.Included
 
@@ -222,7 +222,7 @@ func readName[T any](d *decoder, v tree.Value, what string, parse func(string) (
 // nodes reads node names and notes their positions in the map. A name that the map has already is an error.
 func (d *decoder) nodes(items []tree.Value, what string, seen map[node.Name]Position) (names []node.Name) {
 	for _, item := range items {
-		n := d.node(item)
+		n := d.nodeOrHost(item)
 		if first, again := seen[n]; again {
 			d.errorf(item.At, "node %s is repeated in %s, first at %v", n, what, first)
 		} else if n != "" {

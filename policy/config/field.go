@@ -79,7 +79,7 @@ func text(dst *string, expected string) field {
 }
 
 func nodeName(dst *node.Name) field {
-	return bind(dst, "node", quoteIfSet, func(d *decoder, v tree.Value, _ string) node.Name { return d.node(v) })
+	return bind(dst, "node", quoteIfSet, func(d *decoder, v tree.Value, _ string) node.Name { return d.nodeOrHost(v) })
 }
 
 func appName(dst *policy.App) field {

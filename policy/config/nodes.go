@@ -1,6 +1,6 @@
 package config
 
-// This file reads the keys "nodes" and "failover_timeout" of an app, the list "all", and host names in a list.
+// This file reads the keys "nodes" and "failover_timeout" of an app, and the list "all".
 
 import (
 	"cmp"
@@ -36,76 +36,6 @@ func (d *decoder) allNodes(v tree.Value) [][]node.Name {
 }
 
 func isAll(s policy.Spec) bool { return len(s.Groups) == 1 && len(s.Groups[0]) == 0 }
-
-func isHostOnly(n node.Name) bool { return !strings.Contains(string(n), "@") }
-
-// nodesOrHosts reads one group of a list. In YAML, a host name stands for its node until the last file is read.
-func (d *decoder) nodesOrHosts(items []tree.Value, seen map[node.Name]Position) (names []node.Name) {
-	for _, item := range items {
-		host := node.Name(item.Text)
-		if _, err := node.Parse("n@" + item.Text); err != nil || item.Erlang || !item.IsText() {
-			names = append(names, d.nodes([]tree.Value{item}, "the list", seen)...)
-			continue
-		}
-		names, d.hostsAt = append(names, host), put(d.hostsAt, host, item.At)
-	}
-	return names
-}
-
-// resolveHosts replaces each host name in the lists with the one node on that host.
-func (d *decoder) resolveHosts(c *Config) {
-	if len(d.hostsAt) == 0 {
-		return
-	}
-	named, nodeOf := slices.DeleteFunc(c.Nodes(), isHostOnly), map[node.Name]node.Name{}
-	bases, byHost := union(convert(named, node.Name.Base)), map[string][]node.Name{}
-	for _, n := range named {
-		byHost[n.Host()] = append(byHost[n.Host()], n)
-	}
-	for _, host := range slices.DeleteFunc(c.DistributedNodes(), func(n node.Name) bool { return !isHostOnly(n) }) {
-		nodeOf[host] = d.nodeOn(c, string(host), byHost, bases)
-	}
-	for i := range c.Specs {
-		s := &c.Specs[i]
-		if isAll(*s) {
-			continue
-		}
-		written, seen := s.Groups, map[node.Name]node.Name{}
-		s.Groups = nil
-		for _, group := range written {
-			s.Groups = append(s.Groups, convert(group, func(word node.Name) node.Name {
-				n := cmp.Or(nodeOf[word], word)
-				if first, again := seen[n]; again {
-					d.errorf(cmp.Or(d.hostsAt[word], d.hostsAt[first]), "node %s is repeated in the list of %s", n, s.App)
-				}
-				seen[n] = word
-				return n
-			}))
-		}
-	}
-}
-
-// nodeOn returns the node on a host. Like "all", it gives an entry of hosts a node with the name of the other nodes.
-func (d *decoder) nodeOn(c *Config, host string, byHost map[string][]node.Name, bases []string) node.Name {
-	there, at := byHost[host], d.hostsAt[node.Name(host)]
-	n := cmp.Or(cmp.Or(there...), node.Name(cmp.Or(cmp.Or(bases...), "regent")+"@"+host))
-	switch _, isKnown := c.Hosts[host]; {
-	case len(there) > 1:
-		d.errorf(at, "the host %s has several nodes: %s", host, join(there, plain)).Hint = "write the node's whole name"
-	case len(there) == 1, isKnown && len(bases) <= 1:
-		c.at.nodes = append(c.at.nodes, mention{n, at})
-	case len(d.errors) > maxReports: // nobody would see the hint, which compares all hosts
-	case host == "all":
-		d.errorf(at, "all can't be part of a list").Hint = "write nodes: all"
-	default:
-		hint := "write the node's whole name, such as " + string(n) + ", or add the machine to hosts"
-		if similar := MostSimilar(host, union(sortedKeys(byHost), sortedKeys(c.Hosts))); similar != "" && !isKnown {
-			hint = "did you mean " + similar + "? Otherwise " + hint
-		}
-		d.errorf(at, "the file names no node on the host %s", host).Hint = hint
-	}
-	return n
-}
 
 // placeApps adds the lists inside of apps to Specs, and writes "all" out.
 func (d *decoder) placeApps(c *Config) {
@@ -153,7 +83,7 @@ func (d *decoder) machines(c *Config) []node.Name {
 			d.errorf(at, "all can't include the host %s: the nodes have different names, and none is on that host", host).Hint = "name its node in sync.optional, or remove the host"
 			continue
 		}
-		n := node.Name(cmp.Or(cmp.Or(bases...), "regent") + "@" + host)
+		n := node.Name(cmp.Or(cmp.Or(bases...), defaultBase) + "@" + host)
 		named, c.at.nodes = append(named, n), append(c.at.nodes, mention{n, at})
 	}
 	others := slices.DeleteFunc(union(named), func(n node.Name) bool {

@@ -105,7 +105,7 @@ func (d *decoder) nodeGroups(v tree.Value, _ string) (groups [][]node.Name) {
 		if len(group) == 0 {
 			d.errorf(item.At, "expected a node name, found an empty group")
 		}
-		groups = append(groups, d.nodesOrHosts(group, seen))
+		groups = append(groups, d.nodes(group, "the list", seen))
 	}
 	if len(d.errors) > before {
 		return nil
@@ -158,7 +158,7 @@ func (d *decoder) host(at Position, s string) string {
 }
 
 func addresses(dst *map[node.Name]Address) field {
-	create := func(d *decoder, name tree.Value) (node.Name, Address) { return d.node(name), Address{} }
+	create := func(d *decoder, name tree.Value) (node.Name, Address) { return d.nodeOrHost(name), Address{} }
 	return entries(dst, "NODE", create, func(a *Address) field { return block(a.keys()) })
 }
 
@@ -182,7 +182,13 @@ func hostPort(dst *string) field {
 }
 
 func cookies(dst *map[node.Name]Foreign) field {
-	create := func(d *decoder, name tree.Value) (node.Name, Foreign) { return d.node(name), Foreign{} }
+	create := func(d *decoder, name tree.Value) (node.Name, Foreign) {
+		if isHostName(name) {
+			d.errorf(name.At, "the file can't know the node on the host %s, which is in another cluster", name.Text).Hint = "write the node's whole name, such as " + defaultBase + "@" + name.Text
+			return "", Foreign{}
+		}
+		return d.node(name), Foreign{}
+	}
 	return entries(dst, "NODE", create, func(f *Foreign) field {
 		// A later file replaces the whole entry instead of merging with it.
 		return block(f.keys()).before(func(*decoder, *tree.Value) { *f = Foreign{} })

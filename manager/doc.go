@@ -2,7 +2,7 @@
 //
 // Write an [Application], call [Main] first in main, and then [New] and [Node.Run]. Three such programs with the same
 // configuration and cookie form a cluster, and the app runs on one of them. Voters run a NATS server inside.
-// For most programs, the package at the module's root is enough. docs/embed.md has a whole program for each,
+// For most programs, the package at the module's root is enough. docs/embed.md leads to a whole program for each,
 // and package managertest runs a cluster in a test.
 //
 // A program can also start and move apps itself. It waits for Connected first, then calls StartApp,

@@ -27,7 +27,7 @@ import (
 	"github.com/regent/regent/tests/internal/rig"
 )
 
-// docs/measurements.md names these figures.
+// docs/measurements.md and docs/dev/benchmarks.md name these figures.
 const (
 	lockLease  = 15 * time.Second
 	frozenFor  = 25 * time.Second // every tool with a lease has a new holder by then
@@ -96,7 +96,7 @@ func TestRunBesideOtherLocks(t *testing.T) {
 			}
 		}
 	}
-	tab := &table{name: "locks", head: []string{"tool", "the holder is", "the old copy stops working after", "the next starts after", "two copies run"}}
+	tab := &table{name: "locks", head: []string{"tool", "the holder is", "the old instance stops working after", "the next starts after", "two instances run"}}
 	for row := range slices.Chunk(tries, lockTries) {
 		tab.add(t, lockRow(t, row)...)
 	}

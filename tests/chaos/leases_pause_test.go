@@ -74,7 +74,7 @@ func (r *run) climb(s setup, l ladder, what string, pause func(h *host, on bool)
 	return []string{survived, "-"}
 }
 
-var freezeTable = table{"freezes", []string{"cluster", "pauses", "of which froze apps", "apps replaced", "all apps run again after, s"}}
+var freezeTable = table{"freezes", []string{"cluster", "outages", "of which froze apps", "apps replaced", "all apps run again after, s"}}
 
 // thawMax counts from the return of the network. Several stock servers need longer to find each other, and to elect a leader.
 const thawMax = 3 * time.Second

@@ -22,7 +22,7 @@ import (
 
 var (
 	unitCounts  = flag.String("units", "", "measure with these numbers of units, such as 1,10,30,100")
-	writeTables = flag.Bool("write", false, "write the measured tables into docs/measurements.md")
+	writeTables = flag.Bool("write", false, "write the measured tables into docs/measurements.md and docs/dev/benchmarks.md")
 )
 
 const (
@@ -176,8 +176,12 @@ func publish(t *testing.T, name string, wanted int, rows [][]string, head ...str
 		table.WriteString("| " + strings.Join(cells, " | ") + " |\n")
 	}
 	t.Logf("%s:\n%s", name, &table)
-	const page, end = "docs/measurements.md", "<!-- end -->\n"
+	const end = "<!-- end -->\n"
 	begin := "<!-- measured: " + name + " -->\n"
+	page := "docs/measurements.md"
+	if !strings.Contains(read(t, page), begin) {
+		page = "docs/dev/benchmarks.md"
+	}
 	before, rest, _ := strings.Cut(read(t, page), begin)
 	_, after, found := strings.Cut(rest, end)
 	if !found {

@@ -47,6 +47,8 @@ func TestGuides(t *testing.T) {
 				continue // the nats CLI is a download
 			}
 			h.Env = append(h.Env, "nats="+natscli.Path(t))
+			r.followSection("nats", map[string]string{"nats-cli": "The nats CLI", "api": "The API"}[page])
+			continue
 		}
 		r.follow(page)
 	}
@@ -72,6 +74,14 @@ var refusedInElection = regexp.MustCompile(`(?m)^regent: (apply: nothing was cha
 func (r reader) follow(page string) {
 	r.T.Helper()
 	r.types(page, guide.Opening(r.Read(rig.Path("docs/"+page+".md"))))
+}
+
+// followSection types the commands between a heading and the next one.
+func (r reader) followSection(page, heading string) {
+	r.T.Helper()
+	_, section, _ := strings.Cut(r.Read(rig.Path("docs/"+page+".md")), "\n## "+heading+"\n")
+	section, _, _ = strings.Cut(section, "\n### ")
+	r.types(page, guide.Opening(section))
 }
 
 func (r reader) types(page string, example guide.Example) {

@@ -22,7 +22,7 @@ import (
 	"github.com/regent/regent/policy/voters"
 )
 
-// The verbs of requests. docs/api.md says what each one does.
+// The verbs of requests. docs/nats.md says what each one does.
 const (
 	VerbStatus     = "status" // the reply is a status.Document, unless History, Examine or Page is set
 	VerbLogs       = "logs"   // the reply is a policy.LogPage

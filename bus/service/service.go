@@ -1,5 +1,5 @@
 // Package service (not for users) carries requests from a [Client] to a node, and the replies back. Each node is an
-// instance of the NATS micro service "regent", so any NATS client can control it: see docs/api.md.
+// instance of the NATS micro service "regent", so any NATS client can control it: see docs/nats.md.
 //
 // A request that blocks does not delay other requests. While the node is connected, it answers
 // every request that it has accepted, at the latest when the service stops.

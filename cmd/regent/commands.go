@@ -20,7 +20,7 @@ import (
 // If the nodes must do something new, also add a verb. One service.Request then travels from the
 // flags to the node:
 //
-//   - bus/service/request.go lists the verbs and their fields. docs/api.md and docs/schema describe them.
+//   - bus/service/request.go lists the verbs and their fields. docs/nats.md and docs/schema describe them.
 //   - The table "verbs" in policy/access says which role may use a verb.
 //   - manager/requests.go carries the request out, or hands it to policy/machine.
 //   - A refusal comes back as an error for errors.Is. requestError in exit.go chooses the exit code.

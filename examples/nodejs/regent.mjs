@@ -1,4 +1,4 @@
-// A client for a regent cluster. It needs only the normal NATS library. docs/api.md describes the
+// A client for a regent cluster. It needs only the normal NATS library. docs/nats.md describes the
 // subjects, the JSON and the headers.
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

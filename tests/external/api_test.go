@@ -111,7 +111,7 @@ func (a *api) expect(verb, body string, code int) {
 	}
 }
 
-// TestAPI checks everything that docs/api.md promises to a client that uses only NATS and JSON.
+// TestAPI checks everything that docs/nats.md promises to a client that uses only NATS and JSON.
 func TestAPI(t *testing.T) {
 	rig.Slow(t)
 	t.Parallel()

@@ -65,7 +65,7 @@ func (c *cli) system() {
 	sys.shows([]string{"server", "report", "jetstream"}, `alone `)
 }
 
-// TestNATSCLI: the commands in docs/nats-cli.md also work with an external NATS, with an ordinary
+// TestNATSCLI: the commands in docs/nats.md also work with an external NATS, with an ordinary
 // user of that server.
 func TestNATSCLI(t *testing.T) {
 	rig.Slow(t)
@@ -83,7 +83,7 @@ func TestNATSCLI(t *testing.T) {
 	}
 }
 
-// everything runs the commands of docs/nats-cli.md for one node that runs the app.
+// everything runs the commands of docs/nats.md for one node that runs the app.
 func (c *cli) everything() {
 	c.T.Helper()
 	c.waitEvents("app_started", "--server", c.url)

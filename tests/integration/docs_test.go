@@ -21,7 +21,7 @@ import (
 )
 
 // TestTypedCommands runs the example of docs/erlang.md. In the same
-// cluster it runs the commands of nats-cli.md, and the everyday ones of
+// cluster it runs the commands of nats.md, and the everyday ones of
 // maintenance.md, in the order of the pages.
 func TestTypedCommands(t *testing.T) {
 	rig.Slow(t)
@@ -40,7 +40,7 @@ func TestTypedCommands(t *testing.T) {
 		d.looksLike(args, readme.shown(example, strings.Join(args, " ")))
 	}
 	for _, heading := range []string{"The nats CLI", "What happens in the cluster?", "How do I see the servers?"} {
-		d.typed(readPage(t, "../../docs/nats-cli.md"), heading)
+		d.typed(readPage(t, "../../docs/nats.md"), heading)
 	}
 	d.everyday(readPage(t, "../../docs/maintenance.md"))
 	for name, p := range d.nodes {

@@ -40,7 +40,7 @@ func (c *cli) output(path string, args ...string) string {
 	if r.Code != 0 {
 		c.T.Fatalf("%s %s: exit code %d\n%s%s", filepath.Base(path), strings.Join(args, " "), r.Code, r.Out, r.ErrOut)
 	}
-	c.T.Logf("$ %s %s\n%s", filepath.Base(path), strings.Join(args, " "), r.Out) // sample output for docs/nats-cli.md
+	c.T.Logf("$ %s %s\n%s", filepath.Base(path), strings.Join(args, " "), r.Out) // sample output for docs/nats.md
 	return r.Out
 }
 
@@ -223,7 +223,7 @@ func (c *cli) requests() {
 	c.shows([]string{"req", "regent.default.api.node1=40lxw.stop", `{"app":"nosuchapp"}`}, `"code":404,"error":"not loaded: unknown app nosuchapp"`)
 }
 
-// TestBackupAndRestoreOfAppData follows the last section of docs/nats-cli.md.
+// TestBackupAndRestoreOfAppData follows "How do I back up an app's streams?" in docs/nats.md.
 func TestBackupAndRestoreOfAppData(t *testing.T) {
 	rig.Slow(t)
 	t.Parallel()

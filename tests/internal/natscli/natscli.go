@@ -14,7 +14,7 @@ import (
 	"github.com/regent/regent/internal/testkit/wait"
 )
 
-// The version of the nats CLI for which docs/nats-cli.md was written.
+// The version of the nats CLI for which docs/nats.md was written.
 const (
 	natsPackage = "github.com/nats-io/natscli/nats"
 	natsVersion = "v0.5.1"

@@ -21,6 +21,11 @@ import (
 func (m *machine) has(program string) bool { return m.hasProcess(program, false) }
 
 func (m *machine) hasProcess(program string, frozen bool) bool {
+	return m.hasSuch(program, func(process string) bool { return m.isFrozen(process) == frozen })
+}
+
+// hasSuch gives counts() the directory in /proc of each living process of a program.
+func (m *machine) hasSuch(program string, counts func(process string) bool) bool {
 	first := "/proc/" + m.process()
 	proc := first + "/root/proc"
 	own, _ := os.Readlink(first + "/ns/pid")
@@ -34,7 +39,7 @@ func (m *machine) hasProcess(program string, frozen bool) bool {
 		}
 		stat, _ := os.ReadFile(filepath.Join(proc, e.Name(), "stat"))
 		_, state, found := strings.Cut(string(stat), "("+program+") ")
-		return found && state[0] != 'Z' && m.isFrozen(filepath.Join(proc, e.Name())) == frozen
+		return found && state[0] != 'Z' && counts(filepath.Join(proc, e.Name()))
 	})
 }
 
@@ -53,7 +58,11 @@ func (m *machine) isFrozen(process string) bool {
 
 // copies returns the machines that have the program at the same moment.
 func copies(program string, machines []*machine) []*machine {
-	lacks := func(m *machine) bool { return !m.has(program) }
+	return having(machines, func(m *machine) bool { return m.has(program) })
+}
+
+func having(machines []*machine, has func(*machine) bool) []*machine {
+	lacks := func(m *machine) bool { return !has(m) }
 	found := slices.DeleteFunc(slices.Clone(machines), lacks)
 	if len(found) > 1 { // the program may have moved between two looks
 		found = slices.DeleteFunc(found, lacks)
@@ -74,9 +83,13 @@ func every10ms(t *testing.T, look func()) {
 
 // forbidTwoCopies fails the test if two machines ever have the program.
 func forbidTwoCopies(t *testing.T, program string, machines []*machine) {
+	forbidTwo(t, program, func() []*machine { return copies(program, machines) })
+}
+
+func forbidTwo(t *testing.T, program string, find func() []*machine) {
 	var once sync.Once
 	every10ms(t, func() {
-		if found := copies(program, machines); len(found) > 1 {
+		if found := find(); len(found) > 1 {
 			once.Do(func() {
 				promise.Broken(t, "%s: %s runs on %s and on %s", time.Now().Format(time.StampMilli), program, found[0].name, found[1].name)
 			})

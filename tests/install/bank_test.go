@@ -132,9 +132,8 @@ func (c *cluster) addSysVUnit(t *testing.T, unit string) {
 	}
 }
 
-// startBanks returns when each bank commits on a, and both standbys have an instant with some of these commits.
-// A heavy load begins only then. The clients run on all machines, and wait there for their server.
-func (c *cluster) startBanks(t *testing.T, banks ...bank) {
+// runBanks installs a package, and starts each bank. The clients run on all machines, and wait there for their server.
+func (c *cluster) runBanks(t *testing.T, deb string, banks ...bank) {
 	t.Cleanup(func() {
 		if t.Failed() {
 			story, _ := c.b.tryAs("root", "regent events --last 60 --timeout 5s; regent status --timeout 5s; journalctl -u regent | grep -e WARN -e ERROR | tail -n 40")
@@ -154,7 +153,7 @@ func (c *cluster) startBanks(t *testing.T, banks ...bank) {
 		}
 		preparations = append(preparations, b.prepare)
 		if b.client {
-			preparations = append(preparations, "systemd-run --unit=client-"+b.name()+" "+b.command("run")+"\n")
+			preparations = append(preparations, "systemd-run -p Restart=always -p RestartSec=1 --unit=client-"+b.name()+" "+b.command("run")+"\n")
 		}
 	}
 	prepare := strings.Join(preparations, "\n") + "\n"
@@ -164,7 +163,7 @@ func (c *cluster) startBanks(t *testing.T, banks ...bank) {
 	common += "systemd-tmpfiles --create --prefix=/run/postgresql --prefix=/run/mysqld\n"
 	cookie := c.hub.asRoot(t, common+"cat cookie")
 	for _, m := range c.all {
-		m.asRoot(t, common+prepare+"dpkg -i regent_*.deb; echo "+cookie+" | install -m 400 /dev/stdin /etc/regent/cookie")
+		m.asRoot(t, common+prepare+"dpkg -i "+deb+"; echo "+cookie+" | install -m 400 /dev/stdin /etc/regent/cookie")
 	}
 	c.writeConfig(t, config.String())
 	for _, m := range c.all {
@@ -176,6 +175,12 @@ func (c *cluster) startBanks(t *testing.T, banks ...bank) {
 	for _, b := range banks {
 		c.a.despite(t, electing, "sudo regent start "+b.name())
 	}
+}
+
+// startBanks returns when each bank commits on a, and both standbys have an instant with some of these commits.
+// A heavy load begins only then.
+func (c *cluster) startBanks(t *testing.T, banks ...bank) {
+	c.runBanks(t, "regent_*.deb", banks...)
 	for _, b := range banks {
 		first := b.commitsOn(t, c.a).all(t)[0]
 		for _, m := range []*machine{c.b, c.c} {

@@ -37,6 +37,7 @@ const settingsNamesMax = 8
 
 // AddSettings completes the apps from the records of their settings.
 func (d *Document) AddSettings(recordOf func(policy.App) *standby.Settings, now policy.Time) {
+	versionOf := func(n node.Name) string { return d.FindNode(n).Version }
 	for i := range d.Apps {
 		a := &d.Apps[i]
 		hasNone := a.What != nil && !a.What.Kind.HasSettings() // the record outlasts a change of the kind
@@ -45,24 +46,11 @@ func (d *Document) AddSettings(recordOf func(policy.App) *standby.Settings, now 
 		}
 		record := recordOf(a.Name)
 		for _, c := range a.Candidates {
-			for _, u := range d.CompareSettings(record, c.Node, a.Node) {
+			for _, u := range record.CompareCurrent(c.Node, a.Node, versionOf) {
 				a.addUnlikeness(c.Node, u, now)
 			}
 		}
 	}
-}
-
-// CompareSettings is like Settings.Compare. It ignores the last report of a node that runs another release since then.
-func (d *Document) CompareSettings(r *standby.Settings, on, owner node.Name) []standby.Unlikeness {
-	all := r.Compare(on, owner)
-	isOutdated := func(n node.Name) bool {
-		version := d.FindNode(n).Version
-		return version != "" && version != r.Nodes[n].Version
-	}
-	if len(all) == 0 || isOutdated(on) || isOutdated(owner) {
-		return nil
-	}
-	return all
 }
 
 func stateOfSetting(u standby.Unlikeness, now policy.Time) SettingsState {

@@ -31,10 +31,7 @@ type settingsWatch struct {
 	epoch   policy.Epoch // of the last instance that has run
 	next    time.Time    // of the next look
 	looking <-chan struct{}
-
-	judged  *standby.Settings
-	owner   node.Name
-	differs bool
+	verdict standby.Verdict
 }
 
 // WatchSettings reports the settings of units and projects, and tells the state machine whether they are the owner's, until ctx ends.
@@ -56,7 +53,7 @@ func (s *Standbys) WatchSettings(ctx context.Context) {
 			s.judgeSettings(w, d, a)
 		}
 		for app, w := range watches {
-			if kept[app] == nil && w.differs {
+			if kept[app] == nil && w.verdict.IsStale() {
 				s.Agent.Post(machine.SettingsCompared{App: app})
 			}
 		}
@@ -87,7 +84,7 @@ func (s *Standbys) lookIfDue(ctx context.Context, w *settingsWatch, c *config.Co
 	if w.config = c; hasStarted {
 		w.epoch = a.Epoch
 	}
-	w.judged = nil // the version of a node may have changed
+	w.verdict.Doubt()
 	w.looking = async.Go(func() {
 		if isNew {
 			s.Apps.Fingerprint(a.Name) // an early baseline misses no change
@@ -96,22 +93,20 @@ func (s *Standbys) lookIfDue(ctx context.Context, w *settingsWatch, c *config.Co
 	})
 }
 
-// judgeSettings keeps the last owner in mind while the app runs nowhere, or only on trial.
+// judgeSettings tells the state machine of a new verdict.
 func (s *Standbys) judgeSettings(w *settingsWatch, d *status.Document, a *status.App) {
-	record, owner := s.settings(a.Name), w.owner
-	if a.State == status.AppRunning && !a.Rehearsing {
-		owner = a.Node
-	} else if owner == "" {
-		owner = record.Owner
+	versionOf := func(n node.Name) string { return d.FindNode(n).Version }
+	if w.verdict.Judge(s.settings(a.Name), s.Self, realOwner(a), versionOf) {
+		s.Agent.Post(machine.SettingsCompared{App: a.Name, Differs: w.verdict.IsStale()})
 	}
-	if record == w.judged && owner == w.owner {
-		return
+}
+
+// realOwner is empty while the app runs nowhere, or only on trial.
+func realOwner(a *status.App) node.Name {
+	if a.State != status.AppRunning || a.Rehearsing {
+		return ""
 	}
-	differs := slices.ContainsFunc(d.CompareSettings(record, s.Self, owner), func(u standby.Unlikeness) bool { return u.Stale })
-	if differs != w.differs {
-		s.Agent.Post(machine.SettingsCompared{App: a.Name, Differs: differs})
-	}
-	w.judged, w.owner, w.differs = record, owner, differs
+	return a.Node
 }
 
 // report is the last look that needed no write. Its lock keeps an older look from overwriting a newer one.
@@ -140,7 +135,7 @@ func (s *Standbys) reportSettings(ctx context.Context, app policy.App) {
 	}
 	look.Version = d.FindNode(s.Self).Version
 	record, nodes := s.settings(app), listed(a)
-	owns := a.Node == s.Self && a.State == status.AppRunning && !a.Rehearsing
+	owns := realOwner(a) == s.Self
 	isSameLook := look.Reporter == last.look.Reporter && maps.Equal(look.Sums, last.look.Sums)
 	if isSameLook && record == last.record && owns == last.owns && slices.Equal(nodes, last.listed) {
 		return

@@ -53,20 +53,6 @@ func (s *Store) WatchedSettings(app policy.App) *standby.Settings {
 
 // ChangeSettings is like ChangeStandby, for that record.
 func (s *Store) ChangeSettings(ctx context.Context, app policy.App, change func(standby.Settings) standby.Settings) error {
-	key := settingsKey(app)
-	for ctx.Err() == nil {
-		m, err := s.records.last(ctx, s.prefix+key)
-		if err != nil {
-			return wrap(err, "read %s", key)
-		}
-		old, err := decodeSettings(app, m.value())
-		next := change(old)
-		if err != nil || old.Equal(next) {
-			return wrap(err, "read %s", key)
-		}
-		if outcome, err := s.writeJSON(ctx, key, next, next.Extra, m.Seq); outcome != policy.OutcomeRefused {
-			return err
-		}
-	}
-	return wrap(context.Cause(ctx), "write %s", key)
+	decode := func(value []byte) (standby.Settings, error) { return decodeSettings(app, value) }
+	return changeRecord(ctx, s, settingsKey(app), decode, change, func(r standby.Settings) policy.Extra { return r.Extra })
 }

@@ -43,18 +43,26 @@ func (s *Store) WatchedStandby(app policy.App) standby.Record {
 
 // ChangeStandby applies a change to that record, again if another node has written meanwhile. It writes nothing if the change is none.
 func (s *Store) ChangeStandby(ctx context.Context, app policy.App, change func(standby.Record) standby.Record) error {
-	key := standbyKey(app)
+	decode := func(value []byte) (standby.Record, error) { return decodeStandby(app, value) }
+	return changeRecord(ctx, s, standbyKey(app), decode, change, func(r standby.Record) policy.Extra { return r.Extra })
+}
+
+// changeRecord reads, changes and writes a key, until no other node has written in between.
+func changeRecord[R interface{ Equal(R) bool }](ctx context.Context, s *Store, key string, decode func([]byte) (R, error), change func(R) R, extraOf func(R) policy.Extra) error {
 	for ctx.Err() == nil {
 		m, err := s.records.last(ctx, s.prefix+key)
 		if err != nil {
 			return wrap(err, "read %s", key)
 		}
-		old, err := decodeStandby(app, m.value())
-		next := change(old)
-		if err != nil || old.Equal(next) {
+		old, err := decode(m.value())
+		if err != nil {
 			return wrap(err, "read %s", key)
 		}
-		if outcome, err := s.writeJSON(ctx, key, next, next.Extra, m.Seq); outcome != policy.OutcomeRefused {
+		next := change(old)
+		if old.Equal(next) {
+			return nil
+		}
+		if outcome, err := s.writeJSON(ctx, key, next, extraOf(next), m.Seq); outcome != policy.OutcomeRefused {
 			return err
 		}
 	}

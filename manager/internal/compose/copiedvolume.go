@@ -3,7 +3,6 @@ package compose
 // Where do the copies find a volume while the project's files are broken? Those files may be part of the copies themselves.
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"net/url"
@@ -79,5 +78,8 @@ func (c *CopiedVolume) last() string {
 
 func (c *CopiedVolume) remember(dir string) error {
 	text, _ := json.Marshal(lastDir{c.app.spec.File, c.app.spec.VolumeDir, dir}) // texts can always be encoded
-	return cmp.Or(os.MkdirAll(filepath.Dir(c.note), 0o755), disk.Replace(c.note, text))
+	if err := os.MkdirAll(filepath.Dir(c.note), 0o755); err != nil {
+		return err
+	}
+	return disk.Replace(c.note, text)
 }

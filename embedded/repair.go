@@ -29,7 +29,7 @@ func (s *Server) Refetch(ctx context.Context, stream string, safe func() bool) e
 	defer s.reconfiguring.Unlock()
 	found := s.detail(stream)
 	if !natsd.HasStartedRaft(found) {
-		return fmt.Errorf("this server has no copy of %s", stream)
+		return fmt.Errorf("this server has no replica of %s", stream)
 	}
 	group, waitForRaft := found.RaftGroup, func() { time.Sleep(raftStop) }
 	if node := natsd.Group(s.nats, group); node != nil {
@@ -60,7 +60,7 @@ func (s *Server) restartAfterRemoving(ctx context.Context, waitForRaft func(), s
 	}
 	waitForRaft() // raft writes files until it has stopped
 	if !safe() {
-		return errors.Join(errors.New("the other voters no longer have complete copies of the records"), s.startJetStream())
+		return errors.Join(errors.New("the other voters no longer have complete replicas of the records"), s.startJetStream())
 	}
 	removed := remove()
 	return errors.Join(s.startJetStream(), removed)
@@ -122,7 +122,7 @@ func (s *Server) LacksFiles(stream string) bool {
 func (s *Server) checkLogs() error {
 	var damaged []string
 	for path, group := range s.files().DamagedSnapshots() {
-		s.log.Warn("a file of the store (a raft snapshot) is damaged: this node needs a good copy from another voter", "file", path,
+		s.log.Warn("a file of the store (a raft snapshot) is damaged: this node needs a good replica from another voter", "file", path,
 			"hint", "start all voters; if this file is damaged on all of them, restore a backup")
 		damaged = append(damaged, group)
 	}

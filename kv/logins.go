@@ -56,7 +56,7 @@ func decodeLogins(value []byte) (all access.Logins, err error) {
 	case errors.Is(err, ErrNewer):
 		return nil, wrap(err, "list of logins")
 	case err != nil:
-		return nil, fmt.Errorf("list of logins: %w: %w. Delete the key %s with the nats CLI; the nodes then write their copy", ErrRejected, err, LoginsKey)
+		return nil, fmt.Errorf("list of logins: %w: %w. Delete the key %s with the nats CLI; the nodes then write it again", ErrRejected, err, LoginsKey)
 	}
 	for _, l := range r.Logins {
 		all = append(all, access.Login(l))

@@ -141,7 +141,7 @@ func (s stream) resize(ctx context.Context, servers []string) error {
 	if c := info.Cluster; info.Config.Replicas > len(servers) && c != nil && !slices.Contains(servers, c.Leader) {
 		i := slices.IndexFunc(c.Replicas, func(p *Peer) bool { return p.Current && slices.Contains(servers, p.Name) })
 		if i < 0 {
-			return errors.New("no server that stays has a current copy")
+			return errors.New("no server that stays has a current replica")
 		}
 		return s.stepDown(ctx, c.Replicas[i].Name)
 	}

@@ -293,11 +293,11 @@ func (o *Options) warnOfLocalApps(log *slog.Logger) {
 		if _, distributed := o.Config.Spec(s.App); distributed || o.Apps[string(s.App)] == nil {
 			continue
 		}
-		hint := fmt.Sprintf("for one copy in the cluster, add to the configuration: apps: {%s: {nodes: all}}", s.App)
+		hint := fmt.Sprintf("for one instance in the cluster, add to the configuration: apps: {%s: {nodes: all}}", s.App)
 		if similar := config.MostSimilar(string(s.App), listed); similar != "" {
 			hint = fmt.Sprintf("the configuration lists %s, which this program lacks. Is that a misspelling of %s?", similar, s.App)
 		}
-		log.Warn(fmt.Sprintf("the app %s is in no list of nodes, so EVERY node that starts it runs its own copy", s.App), "hint", hint)
+		log.Warn(fmt.Sprintf("the app %s is in no list of nodes, so EVERY node that starts it runs its own instance", s.App), "hint", hint)
 	}
 }
 

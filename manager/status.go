@@ -227,7 +227,7 @@ func (r *reporter) Unready() (why []string) {
 		why = append(why, "no quorum")
 	}
 	if behind := s.seat.Behind(); behind != "" {
-		why = append(why, "this node's copy of the records is incomplete: "+behind)
+		why = append(why, "this node's replica of the records is incomplete: "+behind)
 	}
 	return append(why, st.Waiting...)
 }

@@ -4,7 +4,7 @@ arch: ${ARCH}
 version: ${VERSION}
 section: admin
 maintainer: Regent maintainers <maintainers@users.noreply.regent.example>
-description: Runs one copy of a program on one of several machines
+description: Runs one instance of a program on one of several machines
 homepage: https://github.com/regent/regent
 license: Apache-2.0
 recommends: [rsync] # for the key copy_every

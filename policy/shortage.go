@@ -24,5 +24,5 @@ func (s Shortage) Explain() string {
 	case Suspended:
 		return "processor: the node stood still, because a signal or a debugger has stopped it"
 	}
-	return "processor: the node stood still, because its machine is overloaded or has paused it"
+	return "processor: the node stood still, because its machine is overloaded or was suspended"
 }

@@ -33,7 +33,7 @@ func (a *Authority) Stanza(apiPrefix string, system bool) string {
 	line("# Does the configuration have a block \"accounts\" already? Then copy these accounts into that block.")
 	line("# Also add this line to the block \"jetstream\", and restart the server. Without it, a power failure can lose records:")
 	line("#   sync_interval: always")
-	line("# With several servers, add this line to the block \"cluster\". They then find each other sooner after a pause of the network:")
+	line("# With several servers, add this line to the block \"cluster\". They then find each other sooner after an outage of the network:")
 	line("#   ping_interval: 2s")
 	line("accounts {")
 	line("  # Whoever is in this account has all rights.")

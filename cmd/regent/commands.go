@@ -27,10 +27,10 @@ import (
 func newRoot() *cobra.Command {
 	root := group(&cobra.Command{
 		Use:   "regent",
-		Short: "Run exactly one copy of a program on one of several machines",
-		Long: `regent runs one copy of your program on one of several machines. If that machine
-dies, another one takes over in seconds. No second copy starts, even when the network is cut
-in two. There are known exceptions, such as a virtual machine that was paused.
+		Short: "Run exactly one instance of a program on one of several machines",
+		Long: `regent runs one instance of your program on one of several machines. If that machine
+dies, another one takes over in seconds. No second instance starts, even when the network is cut
+in two. There are known exceptions, such as a virtual machine that was suspended.
 The manual lists them in docs/guarantee.md.
 
 On each machine you run a node. The nodes form a cluster, and your program is an app of that

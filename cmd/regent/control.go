@@ -152,11 +152,11 @@ func newRestart() *cobra.Command {
 		Long: `Stops a running app, starts it again on the same node, and waits until it has run for a second.
 The epoch stays. For a job, the command only ends the run that is under way.
 
-The copies of a local app restart one after the other. If one fails, the rest keep running.`,
+The instances of a local app restart one after the other. If one fails, the rest keep running.`,
 		Example: `  regent restart myapp
   regent restart logger --on regent@b`,
 	})
-	cmd.Flags().StringVar((*string)(&f.node), "on", "", "restart only the copy on `NODE`")
+	cmd.Flags().StringVar((*string)(&f.node), "on", "", "restart only the instance on `NODE`")
 	f.target.bind(cmd)
 	return cmd
 }

@@ -171,7 +171,7 @@ earlier in the app's list, as it does when a node returns.
 If an app would then fail over to this node's incomplete copy of its data, the command changes
 nothing, unless you add --lose-data.
 
-If the node is a voter, the command then waits until it is up and has a complete copy of the
+If the node is a voter, the command then waits until it is up and has a complete replica of the
 records. So after exit code 0, you may stop the next machine. If the voter stays down for a
 minute, the exit code is 1.`,
 		Example: `  regent undrain regent@a`,
@@ -192,7 +192,7 @@ minute, the exit code is 1.`,
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&noWait, "no-wait", false, "don't wait for a voter's copy")
+	cmd.Flags().BoolVar(&noWait, "no-wait", false, "don't wait for a voter's replica")
 	cmd.Flags().BoolVar(&r.LoseData, "lose-data", false, loseDataAtStart)
 	t.bind(cmd)
 	return cmd

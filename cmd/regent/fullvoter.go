@@ -17,7 +17,7 @@ const voterDownMax = time.Minute
 
 // awaitFullVoter returns when a voter is up, and has a complete copy. It also returns if the node is no longer a voter.
 func (c *client) awaitFullVoter(ctx context.Context, n node.Name) error {
-	defer waitsFor(ctx, step{text: string(n) + " to be a voter with a complete copy"})()
+	defer waitsFor(ctx, step{text: string(n) + " to be a voter with a complete replica"})()
 	for seen := time.Now(); ; bus.Sleep(ctx, retryPause) {
 		report, err := c.voterReport(ctx)
 		i := slices.IndexFunc(report.Voters, func(v voters.Voter) bool { return v.Node == n })
@@ -27,7 +27,7 @@ func (c *client) awaitFullVoter(ctx context.Context, n node.Name) error {
 		case err != nil || i < 0:
 			return err
 		case report.Quorum && report.Voters[i].Complete:
-			return printf(c.command, "%s is a full voter: it is up, and its copy is complete\n", n)
+			return printf(c.command, "%s is a full voter: it is up, and its replica is complete\n", n)
 		case report.Voters[i].Up:
 			seen = time.Now()
 		case time.Since(seen) > voterDownMax:

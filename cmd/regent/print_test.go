@@ -91,7 +91,7 @@ func TestStatusReportsALaggingReplica(t *testing.T) {
 	d.Quorum = status.Quorum{OK: true, Servers: 3, Mode: status.Embedded, Behind: "KV_regent_default: stream catching up"}
 	var out bytes.Buffer
 	out.WriteString(statusText(d, noColours))
-	if !strings.Contains(out.String(), "\nthis node's copy of the records is incomplete: KV_regent_default: stream catching up. That is normal") {
+	if !strings.Contains(out.String(), "\nthis node's replica of the records is incomplete: KV_regent_default: stream catching up. That is normal") {
 		t.Errorf("it says\n%s", &out)
 	}
 }
@@ -103,7 +103,7 @@ func TestFailingOverShowsTheTimeLeft(t *testing.T) {
 		t.Errorf("state %q", got)
 	}
 	a.Cause = status.CauseProof
-	if got := a.StateText(now.Add(3390 * time.Millisecond)); got != "failing_over (waits until the old copy is dead)" {
+	if got := a.StateText(now.Add(3390 * time.Millisecond)); got != "failing_over (waits until the old instance is dead)" {
 		t.Errorf("after the timeout: %q", got)
 	}
 }

@@ -64,7 +64,7 @@ func newRun() *cobra.Command {
 		Short: "Run a command on exactly one of all machines that run this line",
 		Long: `Runs COMMAND on exactly one of all machines that run this line. The other candidates stand by.
 If that machine dies or is cut off, or regent hangs, the command is killed before a standby starts.
-docs/guarantee.md lists the exceptions, such as a virtual machine that was paused.
+docs/guarantee.md lists the exceptions, such as a virtual machine that was suspended.
 
 The candidates need one of these, and no configuration:
   - a NATS with JetStream: --server, --context or $NATS_URL

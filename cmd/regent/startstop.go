@@ -112,7 +112,7 @@ func (c *client) stopInCluster(ctx context.Context, doc *status.Document, a *sta
 	}
 	for _, n := range doc.Nodes {
 		if a.Local() && (n.State == status.NodeSuspect || n.State == status.NodeDown) {
-			warnf(c.command, "%s does not answer. If it is only cut off, its copy of %s runs until the node is back", n.Name, a.Name)
+			warnf(c.command, "%s does not answer. If it is only cut off, its instance of %s runs until the node is back", n.Name, a.Name)
 		}
 	}
 	if warning := doc.Preview(status.Action{Verb: "stop", App: a.Name}).Warning; warning != "" {

@@ -42,7 +42,7 @@ func (c *client) unapplied(ctx context.Context, doc *status.Document, cfg *confi
 	lines := []string{}
 	for _, key := range slices.Sorted(maps.Keys(differing)) {
 		advice := cmp.Or(config.Advice(key), "Run: regent reload --all")
-		lines = append(lines, fmt.Sprintf("%s"+differsOn+"%s. Each node takes this key from its own copy of the file. %s", key, status.Join(differing[key], ", "), advice))
+		lines = append(lines, fmt.Sprintf("%s"+differsOn+"%s. Each node takes this key from its own file. %s", key, status.Join(differing[key], ", "), advice))
 	}
 	if len(unknown) > 0 {
 		lines = append(lines, fmt.Sprintf("commands, environment, users and lease, which could not be compared with %s. If they have changed, run: regent reload --all", status.Join(unknown, ", ")))

@@ -33,7 +33,7 @@ func newVoters() *cobra.Command {
 To change the voters, name all nodes that should be voters afterwards: 1, 3 or 5. These nodes
 must be running. No app stops. The data of apps moves to the new voters too.
 
-The command returns when each new voter has a complete copy. If you interrupt the command, the
+The command returns when each new voter has a complete replica. If you interrupt the command, the
 cluster finishes the change. To undo a change that waits for a dead node, name the old voters.
 
 A majority of the voters must be up. If the majority is lost for good, run: regent recover`,
@@ -65,7 +65,7 @@ A majority of the voters must be up. If the majority is lost for good, run: rege
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&r.LoseData, "lose-data", false, "remove a dead voter even if it has the only copy of an app's stream")
+	cmd.Flags().BoolVar(&r.LoseData, "lose-data", false, "remove a dead voter even if it has the only replica of an app's stream")
 	addJSONFlag(cmd)
 	t.bind(cmd)
 	return cmd
@@ -199,7 +199,7 @@ func votersText(r voters.Report, doc *status.Document) string {
 		}
 		rows = append(rows, []string{string(v.Node), v.Role, state, copy, v.Client, v.Cluster})
 		if len(v.OnlyCopy) > 0 {
-			lines = append(lines, fmt.Sprintf("%s has the only copy of: %s", v.Node, oneLine(strings.Join(v.OnlyCopy, ", "))))
+			lines = append(lines, fmt.Sprintf("%s has the only replica of: %s", v.Node, oneLine(strings.Join(v.OnlyCopy, ", "))))
 		}
 	}
 	after := time.Duration(r.AfterMS) * time.Millisecond
@@ -222,7 +222,7 @@ func votersText(r voters.Report, doc *status.Document) string {
 	case len(r.Spares) > 0:
 		lines = append(lines, "Spares: "+voters.List(r.Spares))
 	}
-	return table("NODE ROLE STATE COPY CLIENT CLUSTER", rows) + strings.Join(append(lines, ""), "\n")
+	return table("NODE ROLE STATE REPLICA CLIENT CLUSTER", rows) + strings.Join(append(lines, ""), "\n")
 }
 
 func newRecover() *cobra.Command {
@@ -238,7 +238,7 @@ Use it only if the other voters will never come back. If one of them can start a
 then nothing is lost.
 
 The voters that are left may lack the latest changes to the records and to the data of apps.
-The command waits for the longest lease, and for at least 7 s, so that no second copy can start.
+The command waits for the longest lease, and for at least 7 s, so that no second instance can start.
 All apps start again, with much higher epochs. Afterwards, add voters with: regent voters NODE...`,
 		Example: `  regent recover
   regent recover --yes`,
@@ -312,11 +312,11 @@ func recoveryText(plan voters.Recovery) string {
 		}
 	}
 	for _, n := range plan.Empty {
-		add(true, fmt.Sprintf("%s has no copy of the records. It keeps running, but not as a voter.", n))
+		add(true, fmt.Sprintf("%s has no replica of the records. It keeps running, but not as a voter.", n))
 	}
 	add(true, "", "The risks:", "  - Writes that only the lost voters have are lost. A recent stop, drain or config apply may be undone.")
 	add(plan.Partial, "  - The voter has restarted, so it can't list all streams. Each stream of an app may lack its last writes.",
-		"    A stream loses all its data if only the lost voters had a copy.")
+		"    A stream loses all its data if only the lost voters had a replica.")
 	add(len(plan.AtRisk) > 0, "  - These may lack their last writes: "+oneLine(strings.Join(plan.AtRisk, ", ")))
 	add(len(plan.Gone) > 0, "  - These lose all their data: "+oneLine(strings.Join(plan.Gone, ", ")))
 	add(true, "  - If the lost voters still run and are only cut off, they stay a second cluster. Each app then runs twice.",

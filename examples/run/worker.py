@@ -8,7 +8,7 @@ import signal
 import sys
 import time
 
-# Each new copy gets a higher epoch. Send it with every write, so that your database can refuse an old copy.
+# Each new instance gets a higher epoch. Send it with every write, so that your database can refuse an old instance.
 epoch = int(os.environ["REGENT_EPOCH"])
 
 
@@ -17,7 +17,7 @@ def say(text):
 
 
 def on_lost(*_):
-    # SIGKILL follows very soon. Drop the work: the next copy continues it.
+    # SIGKILL follows very soon. Drop the work: the next instance continues it.
     say("lost the lease")
     sys.exit(1)
 

@@ -33,7 +33,7 @@ var (
 // retryAfter is the pause that a webhook has asked for.
 type retryAfter time.Duration
 
-func (r retryAfter) Error() string { return fmt.Sprint("it asks for a pause of ", time.Duration(r)) }
+func (r retryAfter) Error() string { return fmt.Sprint("it asks for a wait of ", time.Duration(r)) }
 
 // pauseOf reads the header Retry-After. It compares a date with the receiver's own clock, if the answer shows that.
 func pauseOf(h http.Header) retryAfter {

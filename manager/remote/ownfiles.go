@@ -103,7 +103,7 @@ func describeMissing(files []*ownFile, silent []node.Name) *audit.Missing {
 		text = append(text, "Events of "+status.Join(silent, ", ")+" may be missing")
 	}
 	if len(read) > 0 && !hasCopy {
-		text = append(text, "The events from before the quorum was lost are missing: no voter has sent its copy")
+		text = append(text, "The events from before the quorum was lost are missing: no voter has sent its replica")
 	} else if !cutAt.IsZero() {
 		text = append(text, fmt.Sprintf("Events before %s are missing: reading them would take too long", cutAt.UTC().Format(time.RFC3339)))
 	}

@@ -66,7 +66,7 @@ func TestMessages(t *testing.T) {
 		{Job{}, starts(), ""},
 		{Job{}, []Input{looked(owned(0)), Changed{owned(0)}}, "job runs on b@x. This process stands by"},
 		{Job{}, []Input{looked(owned(time.Minute))}, "job: b@x does not renew its lease. Waiting 3s, until its command is certainly dead"},
-		{Job{}, []Input{Looked{Bucket: "one", BucketAge: 1230 * time.Millisecond}}, "job: the records in NATS are new. Waiting 2s (up to one lease), in case an old copy still runs"},
+		{Job{}, []Input{Looked{Bucket: "one", BucketAge: 1230 * time.Millisecond}}, "job: the records in NATS are new. Waiting 2s (up to one lease), in case an old instance still runs"},
 		{Job{}, starts(Looked{Bucket: "two"}), "job: NATS has lost its records, or they were replaced"},
 		{Job{}, starts(Ended{Outcome: Killed, Text: "was killed"}), "job: the command was killed. This process stands by again"},
 		{Job{}, starts(Hello{Node: "b@x", Command: "other", Text: "play", Leaving: true}), "job: refused b@x, which has another command: play"},
@@ -232,7 +232,7 @@ func TestWaitEndsOnlyAStandby(t *testing.T) {
 		want   string
 	}{
 		"another candidate runs": {[]Input{looked(owned(0))}, "job runs on b@x"},
-		"the owner is dead":      {[]Input{looked(owned(time.Minute))}, "job waits up to one lease, in case an old copy still runs"},
+		"the owner is dead":      {[]Input{looked(owned(time.Minute))}, "job waits up to one lease, in case an old instance still runs"},
 		"NATS is silent":         {nil, "job can't start, because NATS does not answer"},
 		"NATS fails":             {[]Input{Looked{Error: "down"}}, "job can't start, because NATS does not answer"},
 		"it has lost its lease":  {killed, "job runs on b@x"},

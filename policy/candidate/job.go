@@ -110,7 +110,7 @@ func (m *Machine) waitIsOver() (why string) {
 	case v.current(m.now.Boot).Active():
 		return "runs on " + string(v.Record.Owner)
 	default:
-		return "waits up to one lease, in case an old copy still runs"
+		return "waits up to one lease, in case an old instance still runs"
 	}
 	return ""
 }

@@ -48,13 +48,13 @@ func (m *Machine) explainWait() {
 		m.note("%s: %s does not renew its lease. Waiting %v, until its command is certainly dead", m.Name, v.Record.Owner, left)
 	case v.doubted && v.bucketAt+v.longest < m.now.Boot:
 		v.explained = v.freeAt()
-		m.note("%s: its record was deleted or damaged. Waiting %v (up to one lease), in case an old copy still runs", m.Name, left)
+		m.note("%s: its record was deleted or damaged. Waiting %v (up to one lease), in case an old instance still runs", m.Name, left)
 	case v.freeAt() == v.restartOver():
 		v.explained = v.freeAt()
-		m.note("%s: NATS has restarted or has a new leader. Waiting %v (up to one lease), in case an old copy still runs", m.Name, left)
+		m.note("%s: NATS has restarted or has a new leader. Waiting %v (up to one lease), in case an old instance still runs", m.Name, left)
 	default:
 		v.explained = v.freeAt()
-		m.note("%s: the records in NATS are new. Waiting %v (up to one lease), in case an old copy still runs", m.Name, left)
+		m.note("%s: the records in NATS are new. Waiting %v (up to one lease), in case an old instance still runs", m.Name, left)
 	}
 }
 

@@ -163,7 +163,7 @@ func sameClaim(a, b *Record) bool {
 // TwoClusters is the end of a candidate that has found two stores with the name of its cluster.
 func TwoClusters() End {
 	return End{
-		Reason: GaveUp, Text: "there are two clusters with this name: the NATS servers have different records. Each cluster could run one copy",
+		Reason: GaveUp, Text: "there are two clusters with this name: the NATS servers have different records. Each cluster could run one instance",
 		Hint: "name only the servers of one cluster with --server, and use the same servers for all candidates",
 	}
 }

@@ -21,7 +21,7 @@ func (m *Machine) waitingFor() []string {
 	case !b.ready:
 		out = append(out, status.WaitsForStore+" to answer")
 	case b.maybeSetBack:
-		out = append(out, "a few seconds: the records were set back to an older state, and an old copy of an app may still run")
+		out = append(out, "a few seconds: the records were set back to an older state, and an old instance of an app may still run")
 	case m.spec.newer:
 		out = append(out, "the specification: "+policy.ByNewer)
 	case m.self.newer && m.lease.Session() == "":
@@ -54,9 +54,9 @@ func (m *Machine) waitFault() fault.Fault {
 }
 
 func (m *Machine) describeNewBucketWait() string {
-	text := "a few seconds, in case an old copy of an app still runs: these records are new to this node"
+	text := "a few seconds, in case an old instance of an app still runs: these records are new to this node"
 	if m.now > m.bucket.since.Add(m.lease.Quarantine()) && m.cfg.Lease.Grace > 0 {
-		text = fmt.Sprintf("more nodes, or at most %v, in case an old copy of an app still runs: these records are new to this node", m.cfg.Lease.Grace)
+		text = fmt.Sprintf("more nodes, or at most %v, in case an old instance of an app still runs: these records are new to this node", m.cfg.Lease.Grace)
 	}
 	if doubts := m.firstBootDoubts(); len(doubts) > 0 {
 		text += " (" + strings.Join(doubts, ", ") + ")"

@@ -28,7 +28,7 @@ const (
 
 // notCompared is what the status shows until this voter has compared its copy of the records with the
 // leader's. The copy may have lost records while the voter was down.
-const notCompared = "not compared with the leader's copy yet"
+const notCompared = "not compared with the leader's replica yet"
 
 // Action is what the voter does next.
 type Action string
@@ -42,7 +42,7 @@ const (
 	RefetchLogs Action = "refetch logs" // the same for the damaged raft logs only
 	Reopen      Action = "reopen"       // restart JetStream with the files that are left: Reopened
 	Lead        Action = "lead"         // ask the leader to hand over to this voter
-	HandOver    Action = "hand over"    // let a voter with a complete copy lead
+	HandOver    Action = "hand over"    // let a voter with a complete replica lead
 )
 
 // State is what a voter knows about its copy.
@@ -119,7 +119,7 @@ func (s *State) Look(leader node.Name, allConnected bool, now time.Time) Action 
 	switch {
 	case leader == s.self && removed:
 		return HandOver
-	case leader == s.self: // the other voters compare their copies with this one
+	case leader == s.self: // the other voters compare their replicas with this one
 		s.Fault = s.Damage
 		return Rest
 	case now.Before(s.next):
@@ -150,7 +150,7 @@ func (s *State) Asked(incomplete []node.Name, now time.Time) Action {
 // asks once more when its JetStream has stopped, just before it deletes.
 func (s *State) MayDelete(incomplete []node.Name) bool {
 	if len(incomplete) > 0 {
-		s.Fault = s.Damage + "; this node copies it again when these voters are up and complete: " + voters.List(incomplete)
+		s.Fault = s.Damage + "; this node fetches it again when these voters are up and complete: " + voters.List(incomplete)
 	}
 	return len(incomplete) == 0
 }

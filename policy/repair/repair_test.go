@@ -66,7 +66,7 @@ const (
 	lostK    = "damaged, it has lost k"
 	noFiles  = "damaged, somebody has removed its files"
 	noLog    = "damaged, a raft snapshot can't be read"
-	waitForC = "; this node copies it again when these voters are up and complete: c@h"
+	waitForC = "; this node fetches it again when these voters are up and complete: c@h"
 	repairs  = "ask voters, compare, refetch"
 )
 

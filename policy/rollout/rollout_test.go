@@ -100,7 +100,7 @@ func TestDecide(t *testing.T) {
 		"down, and may run a unit":  {edits{cDown}, refused, "may run on c@h"},
 		"down":                      {edits{cDown, noWeb, all("[db]", "[db2]")}, "a@h b@h", "c@h does not answer"},
 		"needs a longer lease":      {edits{all("unit:", "cleanup: [x], unit:")}, "a@h b@h c@h", "keeps running on a@h, b@h"},
-		"forgotten list":            {edits{all("- {app: web", "#"), all(", floating_ip: 10.0.0.9/24", "")}, refused, "each node would run a copy"},
+		"forgotten list":            {edits{all("- {app: web", "#"), all(", floating_ip: 10.0.0.9/24", "")}, refused, "each node would run an instance"},
 		"removed":                   {edits{all("- {app: db", "#"), all("  db:", "#")}, "-db " + adopt, "stop db"},
 		"removed only from apps":    {edits{all("  db:", "#")}, refused, "no longer in apps"},
 		"removed only from lists":   {edits{all("- {app: db", "#")}, refused, "give it no nodes"},

@@ -102,7 +102,7 @@ func (p *planner) obstacle(app policy.App) string {
 	case len(hosts) == 0:
 		return fmt.Sprintf("each node of %s is down, is drained or has no permission", app)
 	case policy.FindSpec(p.wanted, app) == nil && !p.mayStartLocal(app):
-		return fmt.Sprintf("it has no key nodes, so each node would run a copy. If you want that, run: regent start %s", app)
+		return fmt.Sprintf("it has no key nodes, so each node would run an instance. If you want that, run: regent start %s", app)
 	case a.ShouldRun(): // the other cases are about taking a service over
 	case a.Epoch == 0 && len(p.absent(app)) > 0 && p.mayExistAlready(app):
 		return fmt.Sprintf("%s may run on %s without regent, and no node answers there. Start that node, or take it out of the list", app, join(p.absent(app)))

@@ -157,7 +157,7 @@ func (d *Document) previewTakeover(p *Preview, a *App, to node.Name) {
 			}
 		}
 		for _, app := range p.Apps {
-			p.add("%s starts on %s when the old copy is gone. The app is down in between", app, to)
+			p.add("%s starts on %s when the old instance is gone. The app is down in between", app, to)
 		}
 		p.add("%s stays on %s until you move it, that node goes down, or a node that comes earlier in the list restarts", a.Name, to)
 	}

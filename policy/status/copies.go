@@ -125,7 +125,7 @@ func (a *App) adviceWithCopies(c Candidate) string {
 	case advice != standingWords[StandingNoData].command:
 		return advice
 	case a.Node != "":
-		return "It gets the data with the next whole copy"
+		return "It gets the data with the next copy"
 	}
 	return "It gets a copy when the node with the data is up. To use what it has, run: regent accept {app} --on {node}"
 }

@@ -211,7 +211,7 @@ const (
 // Quorum is the state of the store.
 type Quorum struct {
 	OK      bool   `json:"ok"`
-	Servers int    `json:"servers"` // servers with a copy of the records
+	Servers int    `json:"servers"` // servers with a replica of the records
 	Leader  string `json:"leader"`  // server name; for an embedded server, the node's name
 	Mode    Mode   `json:"mode"`
 

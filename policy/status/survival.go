@@ -27,30 +27,30 @@ func (s Survival) Pause() time.Duration {
 func (a *App) survivalText() string {
 	switch s := a.Survival; {
 	case a.Singleton && a.State == AppRunning:
-		return "it survives no pause of the network that outlasts its lease, because regent run can't freeze it"
+		return "it survives no outage of the network that outlasts its lease, because regent run can't freeze it"
 	case s == Survival{}:
 		return ""
 	case s.Killed == "":
 		return a.freezeText()
 	default:
-		return OneLine(fmt.Sprintf("it survives a pause of the network of about %g s. Then its node kills it, because %s", s.Pause().Seconds(), s.Killed))
+		return OneLine(fmt.Sprintf("it survives an outage of the network of about %g s. Then its node kills it, because %s", s.Pause().Seconds(), s.Killed))
 	}
 }
 
 func (a *App) freezeText() string {
 	s := a.Survival
-	text := fmt.Sprintf("it survives a pause of the network of up to %g s, because its node freezes it", s.Pause().Seconds())
+	text := fmt.Sprintf("it survives an outage of the network of up to %g s, because its node freezes it", s.Pause().Seconds())
 	if s.HeadStartMS <= 0 { // the owner has version 0.4.0
 		return text
 	}
 	if a.What != nil && a.What.Kind == standby.Unit {
 		text += ", and feeds its watchdog if it has WatchdogSec"
 	}
-	text += fmt.Sprintf(". After a pause, that node gets a head start of up to %g s before another takes over", float64(s.HeadStartMS)/1000)
+	text += fmt.Sprintf(". After an outage, that node gets a head start of up to %g s before another takes over", float64(s.HeadStartMS)/1000)
 	if s.Yields {
-		return text + ". If the node loses only the cluster, it kills a copy that holds connections, ports or locks"
+		return text + ". If the node loses only the cluster, it kills an instance that holds connections, ports or locks"
 	}
-	return text + ". Because of the key freeze, a frozen copy keeps its connections, ports and locks even beside a successor"
+	return text + ". Because of the key freeze, a frozen instance keeps its connections, ports and locks even beside a successor"
 }
 
 // isFreezable reports whether the app's node would freeze it.

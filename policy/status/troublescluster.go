@@ -139,7 +139,7 @@ func (f *finder) waits() {
 	if q.OK && q.Behind != "" {
 		f.add(trouble.Trouble{
 			Kind: trouble.RecordsBehind, Node: f.Node,
-			Text:      "this node's copy of the records is incomplete: " + q.Behind,
+			Text:      "this node's replica of the records is incomplete: " + q.Behind,
 			Advice:    "That is normal for some seconds after an election or a restart. If it lasts, run: regent doctor",
 			Diagnosis: fmt.Sprintf("incomplete: %s: %s", f.Node, q.Behind),
 			Steps:     trouble.ToAwaitCopies,

@@ -55,7 +55,7 @@ func (d *Document) copyTrouble(a *App, c Candidate) (t trouble.Trouble) {
 		t.Kind, t.Text = trouble.CopyKeyMissing, fmt.Sprintf("%s lacks the key copy_every, which other nodes have", c.Node)
 		t.Advice = "Give all nodes the same file and version, and run: regent apply"
 	case a.awaitsFirstCopy(c):
-		t.Kind, t.Text = trouble.FirstCopy, fmt.Sprintf("%s can't take over until it has a whole copy of the data", c.Node)
+		t.Kind, t.Text = trouble.FirstCopy, fmt.Sprintf("%s can't take over until it has a usable copy of the data", c.Node)
 		if r.Running {
 			t.Text += ": " + progressWords(r)
 		} else if r.Packages {

@@ -291,7 +291,7 @@ var causeWords = map[Cause]wording{
 	CauseFailback:       {"{app} moves back to a better node later, because of its setting failback", toMove},
 	CauseHandOver:       {"{next} has asked for {app}, so the app moves there now", toWatch},
 	CauseLeaving:        {"{owner} can't run {app} any longer, so the app stops there", toWatch},
-	CauseRestarted:      {"{app} was stopped and started again: the old copy stops first", toWatch},
+	CauseRestarted:      {"{app} was stopped and started again: the old instance stops first", toWatch},
 	CauseTogether:       {"the app runs on the same node as the other apps of its group", "To see the group, run: regent apps --json"},
 	CauseStarting:       {"the program of {app} is starting", "To see its output, run: regent logs {app} --follow"},
 	CauseFrozen:         {"{owner} has frozen {app}", toWatch},
@@ -303,9 +303,9 @@ var causeWords = map[Cause]wording{
 	CauseBackoff:        {"{app} has crashed. Its node starts it again after a delay", "To try at once, run: regent reset {app}"},
 	CauseUnstarted:      {"{app} was not started on any node that is up", toStart},
 	CauseStore:          {"this node can't read the records yet", "To check the quorum, run: regent status"},
-	CauseDamaged:        {"the record of {app} is missing or damaged. The nodes wait until no old copy can be running, then they write it again", toWatch},
+	CauseDamaged:        {"the record of {app} is missing or damaged. The nodes wait until no old instance can be running, then they write it again", toWatch},
 	CauseNewer:          {"a record that {app} needs was " + policy.ByNewer, "To compare the versions, run: regent nodes"},
-	CauseProof:          {"the owner is silent. The standbys wait until the old copy is certainly dead", toWatch},
+	CauseProof:          {"the owner is silent. The standbys wait until the old instance is certainly dead", toWatch},
 	CauseTimeout:        {"the owner is dead. Another node starts {app} when the failover timeout is over", "To skip the wait, run: regent takeover {app} --to NODE"},
 	CauseInfinite:       {"the failover timeout is infinity, so {app} waits until its previous owner can run it again", toMove},
 	CauseAwaited:        {"{awaited} comes earlier in the list and is up, but {app} was not started there", "Run: regent start {app}"},
@@ -332,7 +332,7 @@ func WaitsForUnmount(n node.Name, text string) string {
 // WaitsForLocalCopy is the error of an app that has become distributed while it ran on a node. A local app needs no
 // lease, so this wait has no limit.
 func WaitsForLocalCopy(n node.Name) string {
-	return fmt.Sprintf("waits until its local copy on %s is certainly dead. If that machine is gone for good, run: regent forget %[1]s", n)
+	return fmt.Sprintf("waits until its local instance on %s is certainly dead. If that machine is gone for good, run: regent forget %[1]s", n)
 }
 
 // rule says why the app runs on its node or does not run, and which command changes that.

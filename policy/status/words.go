@@ -85,7 +85,7 @@ func (a *App) isChanging() bool {
 
 // waitWords says in a few words what an app that does not run waits for.
 var waitWords = map[Cause]string{
-	CauseProof:    "waits until the old copy is dead",
+	CauseProof:    "waits until the old instance is dead",
 	CauseInfinite: "waits for its old node",
 	CauseStore:    "waits for the store",
 	CauseDamaged:  "waits until its record is repaired",

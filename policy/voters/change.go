@@ -45,7 +45,7 @@ func Change(r Roster, s State, want []node.Name, loseData bool) (Roster, error) 
 	case len(down) > 0:
 		return r, fmt.Errorf("%s is down. Start it, or name another node in its place", List(down))
 	case len(risk) > 0 && !loseData:
-		return r, fmt.Errorf("%s is down, and may have the only copy of: %s. Start that node again. To give up this data, run: %s --lose-data",
+		return r, fmt.Errorf("%s is down, and may have the only replica of: %s. Start that node again. To give up this data, run: %s --lose-data",
 			List(lost), strings.Join(risk, ", "), Command(want))
 	}
 	r.Want, r.Replicas, r.Abandoned = want, max(r.Replicas, len(want)), nil
@@ -74,7 +74,7 @@ func Replacement(r Roster, s State, overdue, spares []node.Name, objection error
 	lost, spares = overdue[max(safe, 0)], without(spares, r.Seated())
 	switch {
 	case safe < 0:
-		why = "it may have the only copy of " + strings.Join(s.AtRisk(overdue[:1]), ", ")
+		why = "it may have the only replica of " + strings.Join(s.AtRisk(overdue[:1]), ", ")
 	case len(spares) == 0:
 		why = "no spare node is up. A spare is a node in an app's list that is not a voter and not drained"
 	case objection != nil:

@@ -35,7 +35,7 @@ func cluster(up, app string) (Roster, State) {
 func TestChangeIsRefusedWithAReason(t *testing.T) {
 	for _, c := range []struct{ up, app, busy, want, refusal string }{
 		{"a b", "a", "", "a b d", ""},
-		{"a b", "c", "", "a b d", "only copy of: orders"},
+		{"a b", "c", "", "a b d", "only replica of: orders"},
 		{"a b", "a", "", "a c d", "c@c is down"},
 		{"a b c", "a", "a", "a b d", "being changed to a@a"},
 		{"a b", "a", "c", "a", ""}, // the first change waits for a dead node
@@ -69,7 +69,7 @@ func TestReplacementNeedsTimeASpareAndAnotherCopy(t *testing.T) {
 		{"a", "d", "", "", time.Hour},
 		{"a", "d", "", "", -1},
 		{"a", "", "", "no spare", time.Minute},
-		{"c", "d", "", "only copy of orders", time.Minute},
+		{"c", "d", "", "only replica of orders", time.Minute},
 	} {
 		r, s := cluster("a b", c.app)
 		_, spare, why := Replacement(r, s, Overdue(r, map[node.Name]time.Duration{"c@c": 2 * time.Minute}, c.limit), nodes(c.spares), nil)
@@ -169,7 +169,7 @@ func TestFollowerDoesNotSayThatAllVotersJoin(t *testing.T) {
 	r, s := cluster("a b c d", "a")
 	r, s.Members, s.Streams[0].Complete = r.WithSeat(Seat{Node: "d@d"}), nodes("a b c d"), nodes("a b c")
 	r.Want = nodes("a b d")
-	for joining, step := range map[string]string{"d": "waiting for d@d to join", "a b c d": "moving the copies away from c@c"} {
+	for joining, step := range map[string]string{"d": "waiting for d@d to join", "a b c d": "moving the replicas away from c@c"} {
 		if s.Joining = nodes(joining); Describe(r, s).Step != step {
 			t.Errorf("while %q join: %s", joining, Describe(r, s).Step)
 		}

@@ -26,7 +26,7 @@ type Recovery struct {
 // ErrOnlyCutOff means that a voter that seems lost has just answered. If it has died since then, a retry succeeds.
 var ErrOnlyCutOff = errors.New("still answers, and has a quorum. Repair the network between the cluster ports")
 
-var errNoCopy = errors.New("no voter that is up has a copy of the records. Start a lost voter, or restore a backup")
+var errNoCopy = errors.New("no voter that is up has a replica of the records. Start a lost voter, or restore a backup")
 
 // Recover returns the roster with which the voters that are up continue alone, or why that is refused.
 // The voter self decides.
@@ -47,7 +47,7 @@ func Recover(r Roster, s State, self node.Name) (Roster, Recovery, error) {
 	case len(among(plan.Lost, s.WithQuorum)) > 0:
 		return r, plan, fmt.Errorf("%s %w", List(among(plan.Lost, s.WithQuorum)), ErrOnlyCutOff)
 	case !slices.Contains(left, self):
-		return r, plan, errors.New("the voter that answers has no copy of the records. Run the command again")
+		return r, plan, errors.New("the voter that answers has no replica of the records. Run the command again")
 	}
 	removed := plan.Removed()
 	for _, st := range s.Streams {

@@ -23,7 +23,7 @@ type Voter struct {
 	Seat
 	Up       bool     `json:"up"`
 	Role     string   `json:"role"`      // voter, joining or leaving
-	Complete bool     `json:"complete"`  // it has complete copies of the records and of all its other streams
+	Complete bool     `json:"complete"`  // it has complete replicas of the records and of all its other streams
 	Empty    bool     `json:"empty"`     // it is up, and has no files of the records
 	OnlyCopy []string `json:"only_copy"` // the streams of apps that no other voter has
 }

@@ -51,7 +51,7 @@ func (r Roster) Rewrite(stored Roster, own Own) (next Roster, _ Write, unfinishe
 	}
 	disk := cmp.Or(own.Disk, r.Disks[self])
 	if own.Fetching && len(r.Seats) > 1 { // the new ID tells others that this voter has its data
-		disk, unfinished = r.Disks[self], errors.New("this voter is still fetching its copies")
+		disk, unfinished = r.Disks[self], errors.New("this voter is still fetching its replicas")
 	}
 	next = r.WithSeat(own.Seat).WithDisk(self, disk)
 	switch {

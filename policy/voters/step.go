@@ -98,10 +98,10 @@ func Next(r Roster, s State) Step {
 		if st := s.Streams[i]; len(among(want, st.Placed)) == 0 && !st.Moving && len(st.Holders) > 0 {
 			return evacuate(st.Holders[0])
 		}
-		return wait("a wanted voter to complete its copy of %s", s.Streams[i].Name)
+		return wait("a wanted voter to complete its replica of %s", s.Streams[i].Name)
 	}
 	if resize {
-		return Step{Action: Resize, Why: fmt.Sprintf("changing the number of copies to %d", len(want))}
+		return Step{Action: Resize, Why: fmt.Sprintf("changing the number of replicas to %d", len(want))}
 	}
 	if len(leaving) == 0 && !r.Changing() {
 		return Step{}
@@ -112,10 +112,10 @@ func Next(r Roster, s State) Step {
 	if len(leaving) == 0 {
 		up := len(among(want, s.Up))
 		if i := slices.IndexFunc(s.Streams, func(st Stream) bool { return len(st.Placed) < min(st.Replicas, up) }); i >= 0 {
-			return Step{Action: Refill, Why: "making more copies of " + s.Streams[i].Name}
+			return Step{Action: Refill, Why: "making more replicas of " + s.Streams[i].Name}
 		}
 		if slices.ContainsFunc(s.Streams, func(st Stream) bool { return st.Own && len(without(want, st.Holders)) > 0 }) {
-			return wait("each voter to get a copy of the records")
+			return wait("each voter to get a replica of the records")
 		}
 		return Step{Action: Finish, Why: "finishing"}
 	}
@@ -147,7 +147,7 @@ func withoutLeader(r Roster, s State) Step {
 }
 
 func evacuate(n node.Name) Step {
-	return Step{Evacuate, n, fmt.Sprintf("moving the copies away from %s", n)}
+	return Step{Evacuate, n, fmt.Sprintf("moving the replicas away from %s", n)}
 }
 
 func wait(format string, args ...any) Step {
@@ -181,7 +181,7 @@ func (s State) unsettled(leaving []node.Name) string {
 			behind = without(behind, leaving)
 		}
 		if len(behind) > 0 {
-			return fmt.Sprintf("%s to complete its copy of %s", List(behind), st.Name)
+			return fmt.Sprintf("%s to complete its replica of %s", List(behind), st.Name)
 		}
 		if st.Moving && len(down) == 0 {
 			return st.Name + " to move"

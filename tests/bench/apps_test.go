@@ -85,7 +85,7 @@ func (b *lab) bootMany(k kind, count int) (c *cluster, boot time.Duration) {
 	begin := time.Now()
 	c = b.cluster(k, text.String(), names...)
 	boot = c.stamps.allRunOn("node1@lab", count).Sub(begin)
-	for _, n := range c.nodes[1:] { // the two survivors need complete copies of the records
+	for _, n := range c.nodes[1:] { // the two survivors need complete replicas of the records
 		wait.For(b.t, n.name+" has a complete copy, and the owner does not lead", func() bool {
 			time.Sleep(100 * time.Millisecond) // each status costs CPU
 			d, err := c.statusOf(n)

@@ -230,7 +230,7 @@ func (m *computer) waits(t *testing.T, parts ...string) {
 				return false
 			}
 		}
-		return !strings.Contains(string(out), "copy of the records is incomplete")
+		return !strings.Contains(string(out), "replica of the records is incomplete")
 	})
 }
 

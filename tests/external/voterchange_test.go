@@ -271,7 +271,7 @@ func TestSpareReplacesALostVoter(t *testing.T) {
 	single.check(t)
 
 	v.nodes[holder].Kill()
-	const why = "only copy of stream single of app myapp"
+	const why = "only replica of stream single of app myapp"
 	wait.For(t, "a voter says why it replaces nobody", func() bool { return strings.Contains(v.nodes[other].Stderr()+v.nodes["node4"].Stderr(), why) })
 	v.refuses(0, why, "voters")
 	change := append([]string{"voters"}, atLxw(other+" node4 node5")...)

@@ -221,7 +221,7 @@ func TestRecoverRefusesVotersWithoutRecords(t *testing.T) {
 		if strings.Contains(out, "will continue") {
 			t.Fatalf("recover offers to continue without any records:\n%s", out)
 		}
-		return strings.Contains(errOut, "has a copy of the records")
+		return strings.Contains(errOut, "has a replica of the records")
 	})
 	v.boot(three[:1])
 	v.awaitVoters("node1 node2 node3")
@@ -276,7 +276,7 @@ func TestRecoverBesideAnEmptyVoter(t *testing.T) {
 	v.nodes["node2"].Kill()
 	v.Remove(v.data("node2"))
 	v.boot([]string{"node2"}, "--start", app)
-	v.recoverSays("switched off: node1@lxw.", "node2@lxw has no copy of the records")
+	v.recoverSays("switched off: node1@lxw.", "node2@lxw has no replica of the records")
 	if out := v.must("voters"); !strings.Contains(out, "empty") || !strings.Contains(out, "Start node1@lxw.") || !strings.Contains(out, "regent recover") {
 		t.Errorf("voters:\n%s", out)
 	}
@@ -584,7 +584,7 @@ func TestChangeRefusesToDropTheLastCopyBesideANewDisk(t *testing.T) {
 		return report.Quorum && slices.ContainsFunc(report.Voters, func(o policyvoters.Voter) bool { return o.Node.Base() == wiped && o.Up && !o.Empty })
 	})
 	rest := slices.DeleteFunc(five, func(n string) bool { return n == dead || n == wiped })
-	v.refuses(1, "only copy of: stream pair", append([]string{"voters"}, atLxw(strings.Join(rest, " "))...)...)
+	v.refuses(1, "only replica of: stream pair", append([]string{"voters"}, atLxw(strings.Join(rest, " "))...)...)
 }
 
 // node1 knows only voters that are gone. Without news from node4, an operator could recover a second cluster there.

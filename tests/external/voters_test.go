@@ -206,7 +206,7 @@ func (v *voters) waitForCopies(asked string, servers int) {
 	wait.For(v.T, "all servers have everything", func() bool {
 		out, _, code := v.run("doctor", "--server", v.tls(asked))
 		return code == 0 && strings.Contains(out, fmt.Sprintf("bucket regent_default has the right settings and %d replicas", servers)) &&
-			strings.Contains(out, "copies: every voter has a complete copy")
+			strings.Contains(out, "copies: every voter has a complete replica")
 	})
 }
 

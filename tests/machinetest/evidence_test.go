@@ -254,7 +254,7 @@ func TestWhyNamesTheNodeWithTheLocalCopy(t *testing.T) {
 	c.starts("n1", "n2")
 	c.run(10 * time.Second)
 	for _, a := range c.node("n1").m.Status().Apps {
-		if a.Name == "myapp" && (a.Cause != status.CauseProof || !strings.Contains(a.Error, "local copy on n3")) {
+		if a.Name == "myapp" && (a.Cause != status.CauseProof || !strings.Contains(a.Error, "local instance on n3")) {
 			c.failWithTrace("why does not tell of the local copy: " + whyLine(a))
 		}
 		if rule := new(status.Document).Explain(&a).Rule; a.Name == "myapp" && !strings.Contains(rule, "regent forget n3@h") {

@@ -121,7 +121,7 @@ func Copies(ctx context.Context, d *status.Document, voters []node.Name, ask fun
 		return []Check{warning("copies", trouble.ToAwaitCopies, "incomplete: %s", strings.Join(incomplete, "; "))}
 	}
 	if !d.Quorum.OK {
-		return []Check{skipped("copies", "without a quorum, the voters can't compare their copies")}
+		return []Check{skipped("copies", "without a quorum, the voters can't compare their replicas")}
 	}
-	return []Check{ok("copies", "every voter has a complete copy of the records")}
+	return []Check{ok("copies", "every voter has a complete replica of the records")}
 }

@@ -137,7 +137,7 @@ func disk(name, host string, d checkup.Disk) Check {
 	space := fmt.Sprintf("%d of %d MiB free", d.Free>>20, d.Total>>20)
 	switch room := d.Room(); {
 	case room == checkup.Full:
-		return failed(name, makeRoom, "disk full: no space left for %s (%s). The node can't start apps, and a voter can't keep its copy", d.Dir, space)
+		return failed(name, makeRoom, "disk full: no space left for %s (%s). The node can't start apps, and a voter can't keep its replica", d.Dir, space)
 	case d.Write == checkup.WriteHangs:
 		return failed(name, "look for disk errors. On "+host+", run: dmesg", "the disk of %s does not answer", d.Dir)
 	case d.Write == checkup.WriteReadOnly:

@@ -61,7 +61,7 @@ func ParsePeers(self string, entries []string) (Peers, error) {
 	}
 	switch len(p.All) {
 	case 0:
-		return p, errors.New("there are no Peers. List the host names or addresses of all copies of the program, and this one too")
+		return p, errors.New("there are no Peers. List the host names or addresses of all machines that run the program, and this one too")
 	case 2:
 		return p, errors.New("two Peers are worse than one: if either goes down, the other has no majority, and all functions stop. Add a third peer")
 	}

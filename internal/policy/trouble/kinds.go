@@ -132,7 +132,7 @@ var Table = []Row{
 	{Kind: GivenUp, Level: Degraded, Topic: "nodes", Meaning: "a node is down, and a recovery has given it up"},
 	{Kind: SpareDown, Level: Notice, Topic: "nodes", Meaning: "a node that is no voter, and in no list, is down, silent or still starting"},
 	{Kind: NodeWaits, Level: Degraded, Topic: "node", Meaning: "the node that answers waits for the store, or for another node"},
-	{Kind: RecordsBehind, Level: Degraded, Topic: "copies", Meaning: "the voter that answers has an incomplete copy of the records"},
+	{Kind: RecordsBehind, Level: Degraded, Topic: "copies", Meaning: "the voter that answers has an incomplete replica of the records"},
 	{Kind: BadDisk, Level: Degraded, Topic: "disk of {node}", Meaning: "a node can't write to its data directory"},
 	{Kind: WardenFails, Level: Degraded, Fails: true, Topic: "warden", Meaning: "the warden of a node keeps failing"},
 	{Kind: LongLease, Level: Notice, Topic: "lease", Meaning: "a short lease is set, but does not hold"},

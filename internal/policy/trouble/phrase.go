@@ -53,7 +53,7 @@ func ToAcceptLoss(app policy.App, on node.Name) string {
 }
 
 // ToAwaitCopies is the advice for voters with an incomplete copy of the records.
-const ToAwaitCopies = "stop no other voter until these copies are complete. To check again, run: regent doctor"
+const ToAwaitCopies = "stop no other voter until these replicas are complete. To check again, run: regent doctor"
 
 var peerName = regexp.MustCompile(`^peer\d+@`)
 

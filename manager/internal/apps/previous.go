@@ -147,7 +147,7 @@ func (r *Reloader) noteInUse(c *config.Config) {
 		return f.markApplied(contents[present.RemoteApplyFile()])
 	})
 	if err != nil && !errors.Is(err, fs.ErrPermission) { // regent apply reports that one
-		r.Runners.Log.Warn("this node can't keep a copy of its configuration file for the way back", "err", err)
+		r.Runners.Log.Warn("this node can't keep its configuration file for the way back", "err", err)
 	}
 }
 

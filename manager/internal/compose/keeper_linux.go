@@ -170,7 +170,7 @@ func (p App) take(ctx context.Context, k Keeper, s sight) error {
 			}
 		}
 		k.Remark(status.RemarkStopped, "the node has stopped containers that ran without regent: "+status.JoinFirst(stopped, 3, ", ")+
-			". If the app ran too, they were a second copy")
+			". If the app ran too, they were a second instance")
 		if s, err = p.look(ctx, s); err == nil {
 			err = s.stopStrays(ctx, k)
 		}
@@ -192,7 +192,7 @@ func (s sight) stopStrays(ctx context.Context, k Keeper) (err error) {
 		return err
 	}
 	k.Remark(status.RemarkAdopting, "its containers are stopping. They were started without regent")
-	k.Log.Warn("containers of the project run without regent: the node stops them. If the app runs too, they are a second copy")
+	k.Log.Warn("containers of the project run without regent: the node stops them. If the app runs too, they are a second instance")
 	return cmp.Or(InStopOrder(running, func(c Container) error {
 		grace := k.StopTimeout
 		if k.OwnTime {

@@ -34,7 +34,7 @@ func BootWarning(ctx context.Context, name string) string {
 		return ""
 	}
 	return fmt.Sprintf("Warning: %s can start by itself, for example at the next boot%s.\n"+
-		"If another machine runs it too, there are two copies. To prevent that, run as root: %s\n", name, how, maskCommand(name))
+		"If another machine runs it too, there are two instances. To prevent that, run as root: %s\n", name, how, maskCommand(name))
 }
 
 // startersOf returns what can start a unit with these properties. That includes the dependencies that generators have added.

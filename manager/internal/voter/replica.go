@@ -177,7 +177,7 @@ func (r *replica) begin(records *kv.Store) repair.Action {
 // show gives the state's findings to the log and the status.
 func (r *replica) show() {
 	if r.state.Damage != "" && !r.warned {
-		r.log.Warn("this node's copy of the records is damaged", "because", strings.TrimPrefix(r.state.Damage, "damaged, "))
+		r.log.Warn("this node's replica of the records is damaged", "because", strings.TrimPrefix(r.state.Damage, "damaged, "))
 	}
 	r.warned = r.state.Damage != ""
 	r.fault.Store(r.state.Fault)
@@ -228,7 +228,7 @@ func (r *replica) compare(ctx context.Context, records *kv.Store) repair.Action 
 	ctx, cancel := context.WithTimeout(ctx, link.AskStoreMax)
 	defer cancel()
 	err = records.StepDown(ctx, string(r.roster.Self))
-	r.log.Warn("the leader's copy of the records is damaged: this node has asked to become the leader", "leader", string(r.state.Leader), "lost", c.LeaderLost, "err", err)
+	r.log.Warn("the leader's replica of the records is damaged: this node has asked to become the leader", "leader", string(r.state.Leader), "lost", c.LeaderLost, "err", err)
 	return repair.Rest
 }
 
@@ -241,14 +241,14 @@ func listKeys(records *kv.Store, subjects []string) string {
 }
 
 func (r *replica) refetch(ctx context.Context, fetch func(safe func() bool) error) {
-	r.log.Warn("this node fetches a fresh copy of the records from the other voters", "because", r.state.Damage)
+	r.log.Warn("this node fetches a fresh replica of the records from the other voters", "because", r.state.Damage)
 	err := fetch(func() bool {
 		time.Sleep(calmEvery + 2*checkEvery) // wait until the other voters have checked their copies again
 		defer r.show()
 		return r.state.MayDelete(r.incompleteVoters(ctx))
 	})
 	if r.state.Refetched(err, time.Now()); err != nil {
-		r.log.Error("this node could not fetch a fresh copy of the records", "err", err)
+		r.log.Error("this node could not fetch a fresh replica of the records", "err", err)
 	}
 }
 

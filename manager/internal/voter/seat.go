@@ -193,7 +193,7 @@ func (s *Seat) setDataAside() error {
 	if disk.Missing(dir) {
 		return nil
 	}
-	s.Roster.Log.Info("this node keeps its old copy of the store, but does not use it: you may delete it", "dir", dir+".old")
+	s.Roster.Log.Info("this node keeps its old replica of the store, but does not use it: you may delete it", "dir", dir+".old")
 	return cmp.Or(os.RemoveAll(dir+".old"), os.Rename(dir, dir+".old"), disk.SyncDir(s.Roster.Dir))
 }
 

@@ -30,7 +30,7 @@ var ranBy = map[string]string{
 	"docs/install.md":             "TestInstall in tests/install",
 	"docs/services.md":            "TestServicesGuide and TestNginx in tests/install",
 	"docs/recipes.md":             "TestRecipes in tests/install",
-	"docs/compose.md":             "TestCompose and TestComposeLosesNoVolume in tests/install",
+	"docs/compose.md":             "TestComposeGuide and TestComposeServicesFailAndRecover in tests/install",
 	"docs/disks.md":               "TestPostgresOnExt4 in tests/install",
 	"docs/data.md":                "TestServicesGuide in tests/install",
 	"examples/nodejs/README.md":   "TestNodeJS in tests/external",

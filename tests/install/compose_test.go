@@ -219,11 +219,11 @@ var composeFaults = []fault{
 	}},
 }
 
-// TestCompose runs the example of docs/compose.md. The app has no NATS login, whose missing files would also make "docker start" fail.
+// TestCompose runs the example of docs/compose.md without its copies. The app has no NATS login, whose missing files would also make "docker start" fail.
 func TestCompose(t *testing.T) {
 	t.Parallel()
-	web := webOf(guide.Opening(read(t, "docs/compose.md")).Config)
-	c := newCluster(t, "worker", web+"    "+disposable, withDocker(t, twoServices)+"[ $(hostname) != c ] || ("+byHand+"create)")
+	web := webOf(guide.Opening(read(t, "docs/compose.md")).Config, "data", "copy_every")
+	c := newCluster(t, "worker", web+"    nats: false\n    "+disposable, withDocker(t, twoServices)+"[ $(hostname) != c ] || ("+byHand+"create)")
 	c.serves(t)
 	c.suffer(t, composeFaults)
 	contains(t, c.b.run(t, "sudo regent verify"), "no violation")

@@ -19,6 +19,18 @@ const withImage = `mkdir -p image/bin /etc/containers; cp /bin/busybox image/bin
 	mkdir -p /dev/shm; tar -C image -c . | podman import --change 'CMD ["/bin/httpd", "-f"]' - localhost/web
 	`
 
+const (
+	podmanCommand = "{command: [podman, run, --rm, --replace, --name=web, --cgroups=split, --network=host, localhost/web], nats: false}"
+	podmanUnit    = `[Service]
+Type=notify
+NotifyAccess=all
+Delegate=yes
+KillMode=mixed
+ExecStart=/usr/bin/podman run --detach --rm --replace --name=web --cgroups=split --sdnotify=conmon --network=host localhost/web
+ExecStop=/usr/bin/podman stop --ignore --time=5 web
+`
+)
+
 // recipe returns the block of docs/services.md that has a text.
 func recipe(t *testing.T, text string) string {
 	for i, part := range strings.Split(read(t, "docs/services.md"), "```") {
@@ -43,8 +55,8 @@ func TestPodman(t *testing.T) {
 	rig.Slow(t)
 	t.Parallel()
 	for name, r := range map[string]struct{ web, prepare string }{
-		"command": {web: webOf(recipe(t, "command: [podman"))},
-		"unit":    {"{unit: web.service}", "cat >/etc/systemd/system/web.service <<EOF\n" + recipe(t, "ExecStart=/usr/bin/podman") + "EOF"},
+		"command": {web: podmanCommand},
+		"unit":    {"{unit: web.service}", "cat >/etc/systemd/system/web.service <<EOF\n" + podmanUnit + "EOF"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t, "httpd", r.web, withImage+r.prepare)
@@ -68,7 +80,7 @@ func TestCopiesOfAContainerKeepTheNumbersOfOwners(t *testing.T) {
 	const prepare = `[ $(hostname) = a ] || useradd -r -N -u 902 unrelated
 		[ $(hostname) != a ] || { useradd -r -N -u 901 unrelated; install -d -o 901 -m 700 /srv/db; install -o 901 /dev/null /srv/db/table; }
 		`
-	unit := strings.Replace(recipe(t, "ExecStart=/usr/bin/podman"), " --rm ", " --rm --volume=/srv/db:/db ", 1)
+	unit := strings.Replace(podmanUnit, " --rm ", " --rm --volume=/srv/db:/db ", 1)
 	c := bootCluster(t, "httpd")
 	c.start(t, "{unit: web.service, data: /srv/db, copy_every: 1m, nats: false}",
 		withImage+prepare+"cat >/etc/systemd/system/web.service <<EOF\n"+unit+"EOF")

@@ -257,7 +257,7 @@ func (d *dataset) caution() appdata.Caution {
 	return c
 }
 
-// waitsOn is the table about databases in docs/data.md.
+// waitsOn is the rule about databases in docs/dev/data.md.
 func (d *dataset) waitsOn(a *simNode) bool {
 	return d.needsInstant() && (d.key == config.DatabaseCopiesWait || d.dirs[a.index].blurred)
 }

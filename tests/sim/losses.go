@@ -13,7 +13,7 @@ import (
 // No write is lost unless its holder was lost, has stayed away for the wait, or has lost its data, or an operator has accepted the loss.
 // The check asks no state machine. It knows the directories, the store, the commands, and which messages have arrived.
 
-// The waits that docs/data.md promises.
+// The waits that docs/dev/data.md lists.
 const (
 	returnWait  = 5 * time.Minute
 	restartWait = 20 * time.Second
@@ -134,7 +134,7 @@ func (w *World) whyGiveUp(a *simNode, d *dataset) lossReason {
 	return noReason
 }
 
-// whyAbsent is the table in docs/data.md.
+// whyAbsent is the table in docs/dev/data.md.
 func (w *World) whyAbsent(a *simNode, d *dataset, session *policy.SessionRecord) lossReason {
 	if session == nil || !session.State.Over() || w.waitsForEver(a, d) {
 		return noReason

@@ -102,7 +102,7 @@ mkfs.ext4 -q -E nodiscard /dev/db/rows; vgchange -an db`)
 	}
 	b.awaitRows()
 
-	t.Log("the steps of docs/disks.md")
+	t.Log("the data moves from DRBD to a shared disk")
 	l.apply(strings.Replace(promotedApps, "[regent@a, regent@b]", "[regent@b]", 1))
 	a.run(breakDisks)
 	l.awaitCheck(false, `/dev/drbd0 has a peer without a disk`)

@@ -12,7 +12,7 @@ type Proof string
 // The proofs of death.
 const (
 	ProofWarden   Proof = "warden"    // the node's warden has killed its processes
-	ProofSameHost Proof = "same_host" // another node on the same host saw that the processes are gone
+	ProofSameHost Proof = "same_host" // another node on the same machine saw that the processes are gone
 	ProofNextRun  Proof = "next_run"  // the node's own next run saw that the processes are gone
 	ProofLease    Proof = "lease"     // the lease ran out; the node may be only cut off
 )

@@ -7,7 +7,6 @@ import (
 	"go/parser"
 	"go/token"
 	"os"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -17,19 +16,17 @@ import (
 	"github.com/regent/regent/policy/config"
 )
 
-// TestReferenceIsCurrent compares the index and the tables of docs/reference.md with the code.
+// TestReferenceIsCurrent compares the generated lists of docs/reference.md with the code.
 // With -rewrite it updates them.
 func TestReferenceIsCurrent(t *testing.T) {
 	checkGenerated(t, "../../docs/reference.md", map[string]string{
 		"commands":    commandIndex(newRoot()),
-		"app states":  constantTable(t, "policy/status/document.go", "AppState", "state"),
-		"node states": constantTable(t, "policy/status/document.go", "NodeState", "state"),
-		"events":      constantTable(t, "policy/audit/event.go", "EventType", "type"),
-		"proofs":      constantTable(t, "policy/death.go", "Proof", "proof"),
-		"remarks":     constantTable(t, "policy/status/remark.go", "RemarkKind", "kind"),
-		"levels":      constantTable(t, "internal/policy/trouble/trouble.go", "Level", "level"),
-		"troubles":    troubleTable(),
-		"alerts":      alertTable(t),
+		"app states":  constantList(t, "policy/status/document.go", "AppState"),
+		"node states": constantList(t, "policy/status/document.go", "NodeState"),
+		"events":      constantList(t, "policy/audit/event.go", "EventType"),
+		"proofs":      constantList(t, "policy/death.go", "Proof"),
+		"troubles":    troubleList(),
+		"alerts":      alertList(t),
 	})
 }
 
@@ -74,15 +71,17 @@ func checkGenerated(t *testing.T, page string, tables map[string]string) {
 	}
 }
 
-func troubleTable() string {
+// troubleList has one list for each level.
+func troubleList() string {
 	var b strings.Builder
-	b.WriteString("| kind | level | meaning | alert |\n|---|---|---|---|\n")
-	for _, r := range trouble.Table {
-		alert := cmp.Or(r.Alert, alertOf(r.Level))
-		if alert != trouble.NoAlert {
-			alert = "`" + alert + "`"
+	for _, level := range trouble.Levels {
+		fmt.Fprintf(&b, "Level `%s`:\n\n", level)
+		for _, r := range trouble.Table {
+			if r.Level == level {
+				fmt.Fprintf(&b, "- `%s`: %s\n", r.Kind, r.Meaning)
+			}
 		}
-		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", r.Kind, r.Level, r.Meaning, alert)
+		b.WriteString("\n")
 	}
 	return b.String()
 }
@@ -120,15 +119,14 @@ func TestEachTroubleHasOneAlert(t *testing.T) {
 	}
 }
 
-// alertTable lists the alert rules. Words in capitals replace the labels and values that Prometheus fills in.
-func alertTable(t *testing.T) string {
+// alertList lists the alert rules by severity.
+func alertList(t *testing.T) string {
 	t.Helper()
 	var file struct {
 		Groups []struct {
 			Rules []struct {
-				Alert, For  string
-				Labels      struct{ Severity string }
-				Annotations struct{ Summary, Description string }
+				Alert, For string
+				Labels     struct{ Severity string }
 			}
 		}
 	}
@@ -136,24 +134,26 @@ func alertTable(t *testing.T) string {
 	if err := cmp.Or(err, yaml.Unmarshal(src, &file)); err != nil {
 		t.Fatal(err)
 	}
-	placeholder := regexp.MustCompile(`\{\{ \$(?:labels\.|value \| humanize)?(\w+) \}\}`)
-	command := regexp.MustCompile(`([Rr]un): (regent [^.]+)`)
-	cell := func(text string) string {
-		text = placeholder.ReplaceAllStringFunc(text, func(p string) string { return strings.ToUpper(placeholder.ReplaceAllString(p, "$1")) })
-		return command.ReplaceAllString(inMarkdown(text), "$1 `$2`")
-	}
-	var b strings.Builder
-	b.WriteString("| alert | severity | fires after | message | what to do |\n|---|---|---|---|---|\n")
+	var severities []string
+	lists := map[string][]string{}
 	for _, g := range file.Groups {
 		for _, r := range g.Rules {
-			fmt.Fprintf(&b, "| `%s` | %s | %s | %s | %s |\n", r.Alert, r.Labels.Severity, cmp.Or(r.For, "0s"), cell(r.Annotations.Summary), cell(r.Annotations.Description))
+			severity := r.Labels.Severity
+			if lists[severity] == nil {
+				severities = append(severities, severity)
+			}
+			lists[severity] = append(lists[severity], fmt.Sprintf("`%s` (%s)", r.Alert, cmp.Or(r.For, "0s")))
 		}
+	}
+	var b strings.Builder
+	for _, severity := range severities {
+		fmt.Fprintf(&b, "- **%s:** %s\n", severity, strings.Join(lists[severity], ", "))
 	}
 	return b.String()
 }
 
-// constantTable lists the constants of a type, each with the comment at the end of its line.
-func constantTable(t *testing.T, file, typ, heading string) string {
+// constantList lists the constants of a type, each with the comment at the end of its line.
+func constantList(t *testing.T, file, typ string) string {
 	t.Helper()
 	f, err := parser.ParseFile(token.NewFileSet(), "../../"+file, nil, parser.ParseComments)
 	if err != nil {
@@ -168,11 +168,11 @@ func constantTable(t *testing.T, file, typ, heading string) string {
 		if v.Comment == nil {
 			t.Errorf("%s: %s needs a comment at the end of its line, for the reference", file, v.Names[0])
 		}
-		rows += fmt.Sprintf("| `%s` | %s |\n", strings.Trim(v.Values[0].(*ast.BasicLit).Value, `"`), strings.TrimSpace(v.Comment.Text()))
+		rows += fmt.Sprintf("- `%s`: %s\n", strings.Trim(v.Values[0].(*ast.BasicLit).Value, `"`), strings.TrimSpace(v.Comment.Text()))
 		return false
 	})
 	if rows == "" {
 		t.Fatalf("%s has no constants of type %s", file, typ)
 	}
-	return "| " + heading + " | meaning |\n|---|---|\n" + rows
+	return rows
 }

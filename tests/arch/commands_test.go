@@ -12,6 +12,7 @@ import (
 // Every page with commands needs an entry.
 var ranBy = map[string]string{
 	"README.md":                   ".ci/run; nginx and the nats CLI by TestReadme… in tests/install; regent run by TestDocumentedLines in tests/run; go install by TestGoInstallCanWork",
+	"CHANGELOG.md":                "TestUpgradeFromTheRsyncRecipe in tests/install",
 	"docs/apps.md":                "TestGuides in tests/integration, which also runs the opening of most other guides",
 	"docs/keepalived.md":          "TestKeepalivedGuide in tests/install",
 	"docs/jobs.md":                "TestGuides in tests/integration",

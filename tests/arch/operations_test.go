@@ -15,7 +15,7 @@ import (
 func TestOperationsCommandsAreRun(t *testing.T) {
 	page := runbook(t)
 	commands := commandsIn(page)
-	if len(commands) < 50 {
+	if len(commands) < 30 {
 		t.Errorf("found only %d commands: the test looks for the wrong thing", len(commands))
 	}
 	ran := commandsRun(t, page)

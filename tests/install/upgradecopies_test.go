@@ -118,7 +118,7 @@ func (m *machine) upgrade(t *testing.T) {
 	contains(t, m.despite(t, electing, "sudo regent undrain regent@"+m.name), "is a full voter")
 }
 
-// TestUpgradeFromTheRsyncRecipe follows docs/maintenance.md, while a client uploads all the time.
+// TestUpgradeFromTheRsyncRecipe follows CHANGELOG.md, while a client uploads all the time.
 func TestUpgradeFromTheRsyncRecipe(t *testing.T) {
 	rig.Slow(t)
 	if !*enabled {
@@ -145,7 +145,7 @@ func TestUpgradeFromTheRsyncRecipe(t *testing.T) {
 
 // leaveRsyncRecipe upgrades the machines in the given order, switches to copy_every, and moves the app.
 func (c *cluster) leaveRsyncRecipe(t *testing.T, files *uploader, owner *machine, order []*machine) {
-	p := (&page{machines: map[string]*machine{"a": c.a, "b": c.b, "c": c.c}}).from(t, "docs/maintenance.md", "Upgrade from the rsync recipe")
+	p := (&page{machines: map[string]*machine{"a": c.a, "b": c.b, "c": c.c}}).from(t, "CHANGELOG.md", "Upgrade from the rsync recipe")
 	blocks := block.FindAllStringSubmatch(p.sections[0], -1)
 	followNextBlock := func() {
 		t.Helper()

@@ -48,7 +48,7 @@ func TestDocsCheckRejectsInvalidCommands(t *testing.T) {
 	for _, text := range []string{
 		"regent statsu", "regent cookie crads", "regent stop myapp --everywhere", "regent permit myapp",
 		"regent erl -sname", "regent nodes --json two many", "regent status     on one screen (--witch)",
-		"regent frobnicate --nonsense", "regent run job ./job", "regent pause --for soon", "regent drain",
+		"regent frobnicate --nonsense", "regent run job ./job", "regent pause --for soon", "regent drain", "regent help statsu",
 	} {
 		if err := (typed{text: text}).parse(); err == nil {
 			t.Errorf("%s: nothing is found wrong", text)
@@ -141,7 +141,11 @@ func commandLines(where, text string) (lines []typed) {
 func (l typed) parse() error {
 	text, remark, _ := strings.Cut(l.text, "  ")
 	text, _, _ = strings.Cut(text, " >") // drop a shell redirection
-	cmd, rest, err := newRoot().Find(words(text)[1:])
+	args := words(text)[1:]
+	if len(args) > 0 && args[0] == "help" { // cobra adds that command only when it runs
+		args = append(args[1:], "--help")
+	}
+	cmd, rest, err := newRoot().Find(args)
 	if err != nil {
 		return err
 	}
@@ -163,7 +167,7 @@ func (l typed) parse() error {
 			return fmt.Errorf("unknown flag %s", m[0])
 		}
 	}
-	args := cmd.Flags().Args()
+	args = cmd.Flags().Args()
 	switch {
 	case cmd.HasSubCommands() && len(args) > 0:
 		return fmt.Errorf("unknown command %q", args[0])

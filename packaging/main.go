@@ -51,7 +51,8 @@ func main() {
 		".tar.gz":    writeArchive,
 		".image.tar": writeImage,
 	} {
-		path := filepath.Join(*out, fmt.Sprintf("regent_%s_%s%s", *version, *arch, suffix))
+		// The name has no version, so that one link always leads to the latest release.
+		path := filepath.Join(*out, "regent_linux_"+*arch+suffix)
 		var content bytes.Buffer
 		if err := write(&content); err != nil {
 			log.Fatalf("%s: %v", path, err)

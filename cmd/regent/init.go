@@ -213,7 +213,7 @@ func isSample(file []byte) bool {
 func (s *setup) keepNew(files map[string][]byte) error {
 	belongs := func(path, has string) error {
 		return failure(title(s.command), "this machine already belongs to a cluster: %s has %s. Nothing was changed", path, has).
-			withHint("to change settings, run: " + s.line("apply", "FILE") + ". To leave that cluster, see the end of docs/install.md")
+			withHint("to change settings, run: " + s.line("apply", "FILE") + ". To leave that cluster, see the end of docs/unattended.md")
 	}
 	for _, path := range []string{s.cookie.File, s.file, s.env} {
 		old, err := os.ReadFile(path)

@@ -10,10 +10,11 @@ import (
 	"testing"
 
 	"github.com/regent/regent/internal/testkit/wait"
+	"github.com/regent/regent/tests/internal/guide"
 	"github.com/regent/regent/tests/internal/rig"
 )
 
-// sleepers sets up nodes with an app that only sleeps, like the app in docs/install.md.
+// sleepers sets up nodes with an app that only sleeps.
 func sleepers(t *testing.T, names ...string) *world {
 	t.Helper()
 	w := newWorld(t, "", names...)
@@ -101,7 +102,7 @@ func TestDeployMachines(t *testing.T) {
 	}
 	machines := newMachines(t, "a", "b", "c")
 	a, b := machines[0], machines[1]
-	config := firstYAML(t, "## 3. Write the configuration")
+	config := guide.Cluster(t)
 	tr := newTranscript(t, a.w, "machines", "regent ", rig.Regent(t)+" ", "~/.regent.cookie", a.w.File(".regent.cookie"), "~/.local/state/", a.w.File("state")+"/")
 	on := func(m *computer) *transcript { tr.at = m; return tr }
 	for _, m := range machines {
@@ -232,20 +233,4 @@ func (m *computer) waits(t *testing.T, parts ...string) {
 		}
 		return !strings.Contains(string(out), "replica of the records is incomplete")
 	})
-}
-
-// firstYAML returns the first YAML block below the given heading of docs/install.md.
-func firstYAML(t *testing.T, heading string) string {
-	t.Helper()
-	page, err := os.ReadFile("../../docs/install.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, section, ok := strings.Cut(string(page), heading+"\n")
-	_, rest, ok2 := strings.Cut(section, "```yaml\n")
-	text, _, ok3 := strings.Cut(rest, "```\n")
-	if !ok || !ok2 || !ok3 {
-		t.Fatalf("docs/install.md: no YAML below %q", heading)
-	}
-	return text
 }

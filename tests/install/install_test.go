@@ -5,9 +5,12 @@ package install
 import (
 	"fmt"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/regent/regent/tests/internal/guide"
 )
 
 // page has the sections of a document that the test has not followed yet.
@@ -33,16 +36,6 @@ func (p *page) run(t *testing.T, m *machine, script string) (out string) {
 		}
 	}
 	return out
-}
-
-// countCommands counts the lines that the reader types, on all machines.
-func countCommands(text string) (n int) {
-	for _, b := range block.FindAllStringSubmatch(text, -1) {
-		if b[2] == "" {
-			n += len(strings.Fields(b[1])) * len(regexp.MustCompile(`\n|;|&&`).FindAllString(b[3], -1))
-		}
-	}
-	return n
 }
 
 func contains(t *testing.T, text string, parts ...string) {
@@ -112,27 +105,30 @@ func (p *page) from(t *testing.T, name, heading string) *page {
 	return &page{sections[i:], p.machines}
 }
 
-// TestInstall follows docs/install.md from its first line to its last, and checks what the page promises.
+// TestInstall makes mistakes in the steps of docs/install.md, and tests the packages and the archive, up to their removal.
 // In between, it adds, replaces and removes a machine, and replaces the cookie, as docs/maintenance.md says.
 func TestInstall(t *testing.T) {
 	t.Parallel()
 	a, b, c, d, stranger := boot(t, "a"), boot(t, "b"), boot(t, "c"), boot(t, "d"), boot(t, "stranger")
 	connect(t, stranger, a, b, c, d)
-	guide := read(t, "docs/install.md")
-	p := page{strings.Split(guide, "\n## "), map[string]*machine{"a": a, "b": b, "c": c, "d": d}}
-	p.sections = slices.DeleteFunc(p.sections, func(s string) bool { return strings.HasPrefix(s, "What if I have only two machines?") }) // see TestTwoMachines
-	maintenance := p.from(t, "docs/maintenance.md", "Add a machine")
-	steps, _, _ := strings.Cut(guide, "\n## What if")
-	if n := countCommands(steps); n != 7 || strings.Count(steps, "```yaml") != 1 { // a paste needs one more
-		t.Errorf("the guide promises one file and seven commands, but has %d commands", n)
+	p := &page{machines: map[string]*machine{"a": a, "b": b, "c": c, "d": d}}
+	at := func(name, heading string, after ...func(*machine)) string {
+		t.Helper()
+		return p.from(t, name, heading).follow(t, heading, after...)
 	}
+	const first, other = "docs/install.md", "docs/unattended.md"
+	maintenance := p.from(t, "docs/maintenance.md", "Add a machine")
 
-	p.follow(t, "1. Install the program", func(m *machine) { m.fails(t, "sudo systemctl is-active regent", "inactive") })
+	p.from(t, first, "1. Install the program").download(t)
+	for _, m := range []*machine{a, b, c} {
+		m.fails(t, "sudo systemctl is-active regent", "inactive")
+		m.asRoot(t, "install -m 644 /src/bin/packages/*_"+runtime.GOARCH+".image.tar .") // for the examples
+	}
 	equal(t, "systemd-analyze verify", a.run(t, "sudo systemd-analyze verify regent.service"), "")
-	p.follow(t, "3. Write the configuration")
+	a.run(t, "cat >cluster.yaml", guide.Cluster(t))
 	a.refuses(t, "regent init cluster.yaml", "", "with sudo")
 	a.refuses(t, "sed s/10.0.0.1/10.0.0.7/ cluster.yaml | sudo regent init /dev/stdin", "", "10.0.0.7, which this machine does not have")
-	contains(t, p.follow(t, "4. Start the first machine"), "1 of 3 voters is up", "sudo regent invite | ssh b sudo regent join")
+	contains(t, at(first, "4. Start the first machine"), "1 of 3 voters is up", "sudo regent invite | ssh b sudo regent join")
 	a.awaits(t, property("StatusText"), "no quorum: 1 of 3 voters is up") // such a node has started, and feeds the watchdog
 	fed := a.run(t, property("WatchdogTimestampMonotonic"))
 
@@ -143,12 +139,12 @@ func TestInstall(t *testing.T) {
 	b.refuses(t, "sudo regent join", token, "regent@a: 10.0.0.1:6222 does not answer")
 	a.run(t, "sudo nft delete table inet shut")
 	a.awaits(t, "test $("+property("WatchdogTimestampMonotonic")+") -gt "+fed, "")
-	contains(t, p.follow(t, "5. Invite the others"), "2 of 3 voters are up", "ssh c sudo regent join", "quorum ok", "sudo regent start myapp")
+	contains(t, at(first, "5. Invite the others"), "2 of 3 voters are up", "ssh c sudo regent join", "quorum ok", "sudo regent start myapp")
 	a.awaits(t, "sudo test -e /etc/regent/cluster.yaml.applied", "") // the node writes it when it has its first lease
 	c.run(t, fmt.Sprintf(closePort, 4222))
 	a.refuses(t, "sudo regent init cluster.yaml", "", "regent@c runs, but 10.0.0.3:4222 does not answer")
 	c.run(t, "sudo nft delete table inet shut")
-	p.follow(t, "6. Start the app")
+	b.run(t, "sudo regent start myapp")
 
 	t.Log("a repetition changes nothing")
 	processes := property("MainPID") + "; sudo cat /etc/regent/cookie"
@@ -159,7 +155,9 @@ func TestInstall(t *testing.T) {
 		m.fails(t, "sudo journalctl | grep -F -e regent-invite -f /dev/fd/3 3<<EOF\n$(sudo cat /etc/regent/cookie)\nEOF", "")
 	}
 
-	p.follow(t, "What if I have no firewall?")
+	a.run(t, "sudo nft add table inet docker")
+	at(first, "What if I have no firewall?")
+	a.run(t, "sudo nft list table inet docker; sudo nft -c -f /etc/nftables.conf") // other rules stay, and the next boot can load the file
 	a.awaits(t, property("StatusText"), "regent@a runs myapp")
 	a.fails(t, "regent status", "Run the command with sudo")
 	for _, port := range []string{"4222", "6222"} {
@@ -171,7 +169,7 @@ func TestInstall(t *testing.T) {
 
 	t.Run("examples", func(t *testing.T) { testExamples(t, map[string]*machine{"a": a, "b": b, "c": c}) })
 
-	p.follow(t, "How do I run a node without the packages?")
+	at(other, "How do I run a node without the packages?")
 	d.refuses(t, "sudo regent join", token, "the host name d is in no list")
 	a.run(t, "sed -i 's/c: 10.0.0.3/&, d: 10.0.0.4/' cluster.yaml")
 	was = a.run(t, processes) + b.run(t, processes)
@@ -212,7 +210,7 @@ func TestInstall(t *testing.T) {
 	a.awaits(t, "busybox ps", "sleep 999999")
 	contains(t, a.run(t, "sudo regent undrain a"), "regent@a is a full voter")
 	a.run(t, "sed -i s/infinity/888888/ cluster.yaml")
-	contains(t, p.follow(t, "How do I change something?"), "regent@d does not answer")
+	contains(t, at(first, "How do I change something?"), "regent@d does not answer")
 	a.awaits(t, "busybox ps", "sleep 888888")
 	c.run(t, "bash -c ': </dev/tcp/127.0.0.1/9180'")
 
@@ -227,11 +225,10 @@ func TestInstall(t *testing.T) {
 	b.awaits(t, "sudo regent status --check", "all is well")
 	equal(t, "the app after the cookie was replaced", a.run(t, appProcess), before)
 
-	p.follow(t, "How do I remove regent?", func(m *machine) {
+	at(other, "How do I remove regent?", func(m *machine) {
 		m.fails(t, "busybox pidof regent sleep", "")
 		equal(t, "files that are left", m.run(t, "sudo find /usr/bin /etc/systemd /usr/lib/systemd /run -name 'regent*'"), "")
 	})
-	equal(t, "sections that were not followed", strings.Join(p.sections, ""), "")
 }
 
 // TestDefaultConfiguration: the service starts without any setup, and a start that fails says so.

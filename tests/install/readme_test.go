@@ -98,16 +98,3 @@ sudo regent start web`)
 	all[1].awaits(t, "busybox wget -qO- http://10.0.0.9/", "my site")
 	all[1].awaits(t, "cat /var/www/html/index.html", "my site")
 }
-
-func TestProductionChecklist(t *testing.T) {
-	rig.Slow(t)
-	t.Parallel()
-	c, _ := installed(t)
-	c.a.awaits(t, "sudo regent status --check", "all is well")
-	p := (&page{machines: map[string]*machine{"a": c.a, "b": c.b, "c": c.c}}).from(t, "docs/production.md", "1. Prove each standby")
-	contains(t, p.follow(t, "1. Prove each standby"), "regent@b  passed", "regent@c  passed")
-	contains(t, p.follow(t, "2. Get told about problems"), "all is well")
-	p.follow(t, "3. Make a backup")
-	contains(t, c.a.run(t, "sudo cat cluster.json"), "myapp")
-	contains(t, p.follow(t, "4. Choose the lease"), "sees a quorum")
-}

@@ -10,16 +10,27 @@ import (
 	"github.com/regent/regent/tests/internal/rig"
 )
 
-// installed follows the numbered steps of docs/install.md, and returns the machines and their configuration.
-func installed(t *testing.T) (c *cluster, config string) {
-	c = &cluster{a: boot(t, "a"), b: boot(t, "b"), c: boot(t, "c"), hub: boot(t, "hub")}
+// bareMachines boots a, b and c, and a hub that connects them. It also returns an empty page for them.
+func bareMachines(t *testing.T) (*cluster, *page) {
+	c := &cluster{a: boot(t, "a"), b: boot(t, "b"), c: boot(t, "c"), hub: boot(t, "hub")}
 	c.all = []*machine{c.a, c.b, c.c}
 	connect(t, c.hub, c.all...)
-	p := page{strings.Split(read(t, "docs/install.md"), "\n## "), map[string]*machine{"a": c.a, "b": c.b, "c": c.c}}
-	for _, step := range []string{"1. Install the program", "3. Write the configuration", "4. Start the first machine", "5. Invite the others", "6. Start the app"} {
-		p.follow(t, step)
-	}
-	return c, c.a.run(t, "cat cluster.yaml") + "\n"
+	return c, &page{machines: map[string]*machine{"a": c.a, "b": c.b, "c": c.c}}
+}
+
+// installed makes the cluster of docs/install.md, with myapp in place of the page's service. It returns the machines and their configuration.
+func installed(t *testing.T) (c *cluster, config string) {
+	c, p := bareMachines(t)
+	c.a.run(t, "sudo dpkg -i regent_*.deb")
+	c.b.run(t, "sudo rpm -U regent_*.rpm")
+	c.c.run(t, "sudo dpkg -i regent_*.deb")
+	config = guide.Cluster(t)
+	c.edit(t, config)
+	p = p.from(t, "docs/install.md", "4. Start the first machine")
+	p.follow(t, "4. Start the first machine")
+	p.follow(t, "5. Invite the others")
+	c.b.run(t, "sudo regent start myapp")
+	return c, config
 }
 
 // edit changes the reader's copy of the file, which is on a.

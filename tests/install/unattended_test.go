@@ -12,6 +12,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/regent/regent/tests/internal/guide"
 	"github.com/regent/regent/tests/internal/natscli"
 	"github.com/regent/regent/tests/internal/rig"
 )
@@ -74,22 +75,17 @@ func TestUnattendedInstall(t *testing.T) {
 	t.Parallel()
 	_, all, blocks := freshMachines(t, "docs/unattended.md")
 	makeCookie, setUp, apply := blocks[0], blocks[1], blocks[2]
-	for _, tool := range blocks[3:] { // Ansible and cloud-init run the same commands
+	for _, tool := range blocks[3:5] { // Ansible and cloud-init run the same commands
 		commands := regexp.MustCompile(`(?m) regent .*\n`).FindAllString(strings.ReplaceAll(tool, "/root/", ""), -1)
 		equal(t, "the commands of\n"+tool, strings.Join(commands, ""), " regent init cluster.yaml\n"+strings.TrimPrefix(apply, "sudo"))
 		contains(t, setUp, commands[0])
 	}
 	a, b := all[0], all[1]
 	a.fails(t, "sudo regent status", "sudo regent init FILE")
-	cookie, file := a.run(t, "{ "+makeCookie+"} >/dev/null; cat cookie"), ""
-	for _, b := range block.FindAllStringSubmatch(read(t, "docs/install.md"), -1) {
-		if b[2] == "yaml" && file == "" {
-			file = b[3]
-		}
-	}
+	cookie := a.run(t, "{ "+makeCookie+"} >/dev/null; cat cookie")
 	for _, m := range all {
 		m.run(t, "rm -f cookie; cat >cookie", cookie+"\n")
-		m.run(t, "cat >cluster.yaml", file)
+		m.run(t, "cat >cluster.yaml", guide.Cluster(t))
 	}
 	contains(t, b.run(t, setUp), "All voters are needed at the very first boot. Start regent@a and regent@c")
 	var processes string

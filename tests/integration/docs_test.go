@@ -16,6 +16,7 @@ import (
 	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/tests/internal/guide"
 	"github.com/regent/regent/tests/internal/natscli"
 	"github.com/regent/regent/tests/internal/rig"
 )
@@ -197,7 +198,7 @@ func (d *documented) interrupted(args []string) {
 // TestTwoMachines runs the file for two machines and an arbiter. Here all addresses belong to this machine.
 func TestTwoMachines(t *testing.T) {
 	t.Parallel()
-	recipe := readPage(t, "../../docs/install.md").blocks["What if I have only two machines?"][0]
+	recipe := readPage(t, "../../docs/install.md").blocks["What if I have only two machines?"][0] + guide.Sleeper
 	h := newHost(t)
 	ports := port.Free(t, 6)
 	names := []string{"regent@a", "regent@b", "regent@c"}

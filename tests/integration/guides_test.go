@@ -26,8 +26,7 @@ func TestGuides(t *testing.T) {
 	)}
 	h.Write("myapp.conf", "")
 	h.Write("myapp.sh", `test -e myapp.conf && exec sleep infinity; echo "can't read /etc/myapp.conf"; exit 1`)
-	installed := readPage(t, "../../docs/install.md").blocks["3. Write the configuration"][0]
-	h.Write("cluster.yaml", r.local.Replace(installed)+rig.LongLease+addresses.YAML())
+	h.Write("cluster.yaml", r.local.Replace(guide.Cluster(t))+rig.LongLease+addresses.YAML())
 	clients := map[string]string{}
 	for name, a := range addresses {
 		clients[name] = a.Client

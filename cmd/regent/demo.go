@@ -12,9 +12,10 @@ func newDemo() *cobra.Command {
 		Use:   "demo",
 		Short: "Watch a failover between three nodes on this machine",
 		Long: `Runs three real nodes on this machine, kills one, and shows what happens:
-  - The nodes wait for one another, and the app starts.
+  - The nodes form a cluster, and the app starts.
   - The app's node dies, and another node takes over.
   - The first node returns and gets the app back.
+  - A command moves the app.
 
 The demo checks each step in the app's log and in the records of the cluster. The exit code is 1
 if a step has failed.
@@ -25,7 +26,7 @@ leaves no process and no file behind.`,
   regent demo --fast`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return demo.Run(cmd.Context(), cmd.OutOrStdout(), fast) },
 	}
-	cmd.Flags().BoolVar(&fast, "fast", false, "use a shorter failover timeout")
+	cmd.Flags().BoolVar(&fast, "fast", false, "end after the failover")
 	return cmd
 }
 

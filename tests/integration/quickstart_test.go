@@ -62,18 +62,27 @@ func (p page) commands(heading string) (out [][]string) {
 	return out
 }
 
-// TestQuickstart does what docs/quickstart.md says. It uses the configuration and
-// the commands of the page, with free ports and a longer lease.
+// byHand is the file of three nodes that a user starts without systemd.
+const byHand = `sync:
+  mandatory: [node1@localhost, node2@localhost, node3@localhost]
+  timeout: 60s
+apps:
+  myapp:
+    command: [lone, /bin/sh, -c, 'echo "$REGENT_START_TYPE, epoch $REGENT_EPOCH"; while sleep 1; do echo tick; done']
+    nodes: [node1@localhost, node2@localhost, node3@localhost]
+    failover_timeout: 5s
+`
+
+// TestQuickstart starts three nodes by hand, kills the owner, starts it again, and gives the orders of docs/quickstart.md.
 func TestQuickstart(t *testing.T) {
 	t.Parallel()
 	doc := readPage(t, "../../docs/quickstart.md")
 	h := newHost(t)
-	setup := "Start three nodes"
 	ports := port.Free(t, 6)
-	h.Write("cluster.yaml", strings.Replace(doc.blocks[setup][0], "command: [", "command: [lone, ", 1)+rig.ShortLease+fmt.Sprintf(
+	h.Write("cluster.yaml", byHand+rig.ShortLease+fmt.Sprintf(
 		"\naddresses:\n  node1@localhost: {client: \"127.0.0.1:%d\", cluster: \"127.0.0.1:%d\"}\n  node2@localhost: {client: \"127.0.0.1:%d\", cluster: \"127.0.0.1:%d\"}\n  node3@localhost: {client: \"127.0.0.1:%d\", cluster: \"127.0.0.1:%d\"}\n",
 		ports[0], ports[1], ports[2], ports[3], ports[4], ports[5]))
-	if err := os.Remove(h.File("cookie")); err != nil { // one of the documented commands creates the cookie
+	if err := os.Remove(h.File("cookie")); err != nil { // "cookie init" creates it
 		t.Fatal(err)
 	}
 	clients := map[string]string{}
@@ -89,28 +98,22 @@ func TestQuickstart(t *testing.T) {
 		})
 	}
 	nodes := map[string]*rig.Process{}
-	boot := func(args []string) { nodes[args[2]] = h.Begin(args...) }
-	var first []string
-	for _, args := range doc.commands(setup) {
-		if args[0] == "node" {
-			boot(args)
-			if first == nil {
-				first = args
-			}
-			continue
-		}
-		if r := h.Run(args...); r.Code != 0 {
-			t.Fatalf("regent %v: %d\n%s", args, r.Code, r.ErrOut)
-		}
+	boot := func(name string) {
+		nodes[name] = h.Begin("node", "--sname", name, "--config", "cluster.yaml", "--start", "myapp")
+	}
+	h.Must("config", "check", "cluster.yaml")
+	h.Must("cookie", "init")
+	for name := range clients {
+		boot(name)
 	}
 	runsOn("node1@localhost", "normal")
 	h.Ready(clients, "myapp")
 	nodes["node1@localhost"].Kill()
 	runsOn("", "failover")
-	boot(first)
+	boot("node1@localhost")
 	runsOn("node1@localhost", "takeover")
 	h.Ready(clients, "myapp")
-	for _, args := range doc.commands("Give orders") {
+	for _, args := range doc.commands("What can I do with a cluster?") {
 		if r := h.Run(args...); r.Code != 0 {
 			t.Errorf("regent %v: %d\n%s", args, r.Code, r.ErrOut)
 		}

@@ -23,32 +23,22 @@ const (
 	node2 = node.Name("node2@localhost")
 	node3 = node.Name("node3@localhost")
 
-	normalTimeout = 5 * time.Second
-	fastTimeout   = 3 * time.Second // long enough for a node to restart
-
 	configFile = "cluster.yaml"
 	appLog     = "myapp.log"
 )
 
-var (
-	allNodes = []node.Name{node1, node2, node3}
-	standbys = []node.Name{node2, node3}
-)
+var allNodes = []node.Name{node1, node2, node3}
 
 // cluster is the temporary directory of the demo and its processes.
 type cluster struct {
 	executable string
 	dir        string
 	firstPort  int                    // first of six ports in a row: three for clients, three for routes
-	timeout    time.Duration          // the app's failover timeout
 	nodes      map[node.Name]*process // the latest process of each node
 }
 
-func newCluster(executable string, fast bool) (c *cluster, err error) {
-	c = &cluster{executable: executable, timeout: normalTimeout, nodes: map[node.Name]*process{}}
-	if fast {
-		c.timeout = fastTimeout
-	}
+func newCluster(executable string) (c *cluster, err error) {
+	c = &cluster{executable: executable, nodes: map[node.Name]*process{}}
 	if c.firstPort, err = freePorts(2 * len(allNodes)); err != nil {
 		return nil, err
 	}
@@ -67,15 +57,12 @@ func (c *cluster) path(name string) string { return filepath.Join(c.dir, name) }
 // config returns the file that all nodes read.
 func (c *cluster) config() string {
 	return fmt.Sprintf(`ports: {client: %d, cluster: %d}
-sync:   # at boot, each node waits for the other two
-  mandatory: [node1@localhost, node2@localhost, node3@localhost]
-  timeout: 60s
+servers: [node1@localhost, node2@localhost, node3@localhost]   # the voters
 apps:
   myapp:
     command: [%q, demo-app, %q]
-    nodes: [node1@localhost, node2@localhost, node3@localhost]   # the best node first
-    failover_timeout: %v   # how long a dead node may take to return
-`, c.firstPort, c.firstPort+len(allNodes), c.executable, c.path(appLog), c.timeout)
+    nodes: all
+`, c.firstPort, c.firstPort+len(allNodes), c.executable, c.path(appLog))
 }
 
 func (c *cluster) writeFiles() error {

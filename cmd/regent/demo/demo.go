@@ -1,5 +1,5 @@
-// Package demo (not for users) runs "regent demo": three real nodes on this machine, with a file like that of
-// the quickstart. It kills one node and starts it again.
+// Package demo (not for users) runs "regent demo": three real nodes on this machine, with the default
+// settings. It kills one node and starts it again.
 //
 // The demo checks each step from outside: in the log that the app writes, and in the app's record,
 // which it reads like any NATS client.
@@ -11,9 +11,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"runtime"
-	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -24,6 +24,9 @@ import (
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
+
+// patience limits each wait for the cluster. It is long, because the machine may be busy.
+const patience = time.Minute
 
 type demo struct {
 	*cluster
@@ -39,13 +42,13 @@ type demo struct {
 }
 
 // Run runs the demo, and returns nil only if every step has passed its checks. It leaves no process and
-// no file. A fast demo has a shorter failover timeout.
+// no file. A fast demo ends after the failover.
 func Run(ctx context.Context, out io.Writer, fast bool) error {
 	executable, err := os.Executable()
 	if err != nil {
 		return err
 	}
-	c, err := newCluster(executable, fast)
+	c, err := newCluster(executable)
 	if err != nil {
 		return fmt.Errorf("prepare the demo: %w", err)
 	}
@@ -53,7 +56,7 @@ func Run(ctx context.Context, out io.Writer, fast bool) error {
 	d := &demo{cluster: c, ctx: ctx, out: out, begun: time.Now()}
 	<-async.Go(func() { // a failed check ends this goroutine
 		runtime.LockOSThread() // Linux kills the nodes when the thread that started them ends
-		d.play()
+		d.play(fast)
 	})
 	d.nc.Close()
 	if d.err != nil && ctx.Err() != nil {
@@ -65,99 +68,94 @@ func Run(ctx context.Context, out io.Writer, fast bool) error {
 	return d.err
 }
 
-func (d *demo) play() {
-	fmt.Fprintf(d.out, `Three nodes run on this machine, in %s. They all read this %s:
+func (d *demo) play(fast bool) {
+	fmt.Fprintf(d.out, `Three nodes run on this machine, in %s. On real machines, each would be a systemd service.
+They all read this %s:
 
 %s
 myapp writes into a log when it starts, while it runs, and when it stops.
 The demo checks each statement below against that log, or against the cluster's records in NATS.
 `, d.dir, configFile, d.config())
-	d.barrier()
+	d.boot()
 	d.firstStart()
 	d.failover()
-	d.takeover()
-	d.shortAbsence()
-	d.stopApp()
+	if !fast {
+		d.failback()
+		d.plannedMove()
+		d.stopApp()
+	}
 	d.stopNodes()
-	fmt.Fprintf(d.out, "\nEverything was seen, in %.1f s.\n", time.Since(d.begun).Seconds())
+	fmt.Fprintf(d.out, "\nEverything was seen, in %.1f s. To set up real machines, follow docs/install.md.\n", time.Since(d.begun).Seconds())
 }
 
-func (d *demo) barrier() {
-	d.heading("1. Boot: the nodes wait for one another")
+func (d *demo) boot() {
+	d.heading("Boot: three nodes form a cluster")
 	d.startNode(node1)
 	d.connect()
-	d.await(4*time.Second, "node1@localhost waits for node2@localhost and node3@localhost", func() error {
-		doc, err := d.status()
-		waits := slices.Contains(nodesIn(doc, status.NodeSyncing), node1) && slices.Equal(doc.WaitingFor, standbys)
-		return cmp.Or(err, expect(waits, "the node waits for %v", doc.WaitingFor))
-	})
-	d.say("node1@localhost waits for node2@localhost and node3@localhost, as the key sync says")
 	d.startNode(node2)
 	d.startNode(node3)
-	d.await(15*time.Second, "all three nodes are up", func() error {
+	d.await(patience, "all three nodes are up", func() error {
 		doc, err := d.status()
 		up := nodesIn(doc, status.NodeUp)
-		return cmp.Or(err, expect(len(up) == len(allNodes), "only %v are up", up))
+		return cmp.Or(err, expect(len(up) == len(allNodes), "only %v are up", up), expect(doc.Quorum.OK, "they have no quorum"))
 	})
 	d.say("all three nodes are connected and up")
 }
 
 func (d *demo) firstStart() {
-	d.heading("2. Start: the app runs on the first node of its list")
-	d.awaitStart(15*time.Second, "normal", node1)
+	d.heading("Start: the app runs on the first node")
+	d.order("start", "myapp")
+	d.awaitStart(patience, "normal", node1)
 	d.say("the app runs: %s", d.current)
 	d.say("%s", d.claim)
 }
 
 func (d *demo) failover() {
-	d.heading("3. kill -9: another node takes over after the failover timeout, not before")
-	killed, reads := d.killOwner(), 0
-	for time.Since(killed) < d.timeout {
-		if r, err := d.record(); err == nil && time.Since(killed) < d.timeout {
-			d.require(r.Owner == node1 && r.Epoch == d.claim.Epoch, "too early: %v after the kill %s", time.Since(killed), r)
-			reads++
-		}
-		d.pause()
-	}
-	d.say("for %v no node ran the app: its log has no new line, and the demo checked its record %d times", d.timeout, reads)
-	d.awaitStart(10*time.Second, "failover", node2)
-	after := d.current.Time.Sub(killed)
-	d.require(after >= d.timeout, "too early: %s started %v after the kill", d.current, after)
-	d.say("%.3f s after the kill the app started: %s", after.Seconds(), d.current)
+	d.heading("Failover: the app's node dies, and the next one takes over")
+	killed := d.killOwner()
+	d.awaitStart(patience, "failover", node2)
+	d.say("%.3f s after the kill the app started: %s", d.current.Time.Sub(killed).Seconds(), d.current)
 	d.say("%s", d.claim)
+	d.say("here only a process died; if a whole machine is lost, the others wait about 3 s, until its app is certainly dead")
 }
 
-func (d *demo) takeover() {
-	d.heading("4. Return: the first node of the list gets its app back")
+func (d *demo) failback() {
+	d.heading("Return: the first node gets its app back")
 	d.startNode(node1)
-	d.awaitStart(20*time.Second, "takeover", node1)
+	d.awaitMove(node1)
+}
+
+func (d *demo) plannedMove() {
+	d.heading("A planned move")
+	d.order("takeover", "myapp", "--to", string(node3))
+	d.awaitMove(node3)
+}
+
+// awaitMove waits until the old instance has stopped in order, and a new one runs on the node.
+func (d *demo) awaitMove(to node.Name) {
+	d.awaitStart(patience, "takeover", to)
 	old := d.instances()[d.starts-2]
 	d.require(d.current.From == old.Node, "%s started, expected a takeover from %s", d.current, old.Node)
 	d.require(old.stopped, "the app's log has no stop of %s", old)
-	d.say("%s was asked to stop, and stopped", old.Node)
-	d.say("%d ms later node1@localhost started the app: %s", d.current.Time.Sub(old.lastSeen).Milliseconds(), d.current)
+	d.say("the app on %s was asked to stop, and stopped", old.Node)
+	d.say("%d ms later the app started: %s", d.current.Time.Sub(old.lastSeen).Milliseconds(), d.current)
 	d.say("%s", d.claim)
 }
 
-func (d *demo) shortAbsence() {
-	d.heading("5. A short absence: the node returns within the failover timeout and keeps the app")
-	oldSession := d.claim.Session
-	killed := d.killOwner()
-	d.startNode(node1)
-	d.awaitStart(d.timeout+10*time.Second, "normal", node1)
-	after := d.current.Time.Sub(killed)
-	d.require(after < d.timeout, "node1@localhost ran the app again only after %v: this machine is too slow for the demo", after)
-	d.require(d.claim.Session != oldSession, "the record names the session of the dead node")
-	d.say("%.3f s after the kill node1@localhost runs the app again: %s; new session, higher epoch, no failover", after.Seconds(), d.current)
-	d.say("%s", d.claim)
+// order runs a command as a user would. It repeats the command, because the cluster refuses it while the voters elect a leader.
+func (d *demo) order(args ...string) {
+	line := "regent " + strings.Join(args, " ")
+	d.say("$ %s", line)
+	d.await(patience, line+" succeeds", func() error {
+		out, err := d.command(d.ctx, args...).CombinedOutput()
+		return expect(err == nil, "%w: %s", err, out)
+	})
 }
 
 func (d *demo) stopApp() {
-	d.heading("6. Stop")
-	d.say("$ regent stop myapp")
-	out, err := d.command(d.ctx, "stop", "myapp").CombinedOutput()
-	d.require(err == nil, "regent stop: %w: %s", err, out)
-	d.await(5*time.Second, "the app is stopped everywhere", func() error {
+	d.heading("Stop")
+	d.order("stop", "myapp")
+	d.await(patience, "the app is stopped everywhere", func() error {
 		all := d.instances()
 		last := all[len(all)-1]
 		r, recordErr := d.record()
@@ -172,13 +170,13 @@ func (d *demo) stopApp() {
 }
 
 func (d *demo) stopNodes() {
-	d.heading("7. End")
-	d.say("$ kill %d %d %d", d.nodes[node1].Process.Pid, d.nodes[node2].Process.Pid, d.nodes[node3].Process.Pid)
+	d.heading("End")
+	maps.DeleteFunc(d.nodes, func(_ node.Name, p *process) bool { return p.signaled }) // a fast demo has not restarted the killed node
 	for _, p := range d.nodes {
 		d.check(p.signal(syscall.SIGTERM))
 	}
 	for n, p := range d.nodes {
-		d.await(15*time.Second, "all nodes end", func() error { return expect(async.Closed(p.done), "%s still runs", n) })
+		d.await(patience, "all nodes end", func() error { return expect(async.Closed(p.done), "%s still runs", n) })
 		d.require(p.ProcessState.Success(), "%s has ended: %s", n, p.ProcessState)
 	}
 	d.say("all nodes have ended with exit code 0")
@@ -186,9 +184,8 @@ func (d *demo) stopNodes() {
 }
 
 func (d *demo) startNode(n node.Name) {
-	args := []string{"node", "--sname", string(n), "--config", configFile, "--start", "myapp"}
-	d.say("$ regent %s", strings.Join(args, " "))
-	d.check(d.start(n, d.command(d.ctx, args...)))
+	d.say("%s starts", n)
+	d.check(d.start(n, d.command(d.ctx, "node", "--sname", string(n), "--config", configFile)))
 }
 
 // killOwner kills the node that runs the app, and waits until the app has died too. It returns the

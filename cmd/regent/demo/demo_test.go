@@ -129,7 +129,7 @@ func TestAppExitsWhenItsLogIsDeleted(t *testing.T) {
 func TestDemoIgnoresTheUsersSettingsAndCleansUp(t *testing.T) {
 	t.Setenv("NATS_URL", "nats://elsewhere")
 	t.Setenv("REGENT_COOKIE", "elsewhere")
-	c, err := newCluster("/bin/regent", false)
+	c, err := newCluster("/bin/regent")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -146,25 +146,23 @@ func TestDemoIgnoresTheUsersSettingsAndCleansUp(t *testing.T) {
 
 func TestShownFileLoadsWithoutWarnings(t *testing.T) {
 	const program = `/my "own" programs, #1/regent`
-	for fast, timeout := range map[bool]string{false: "5s", true: "3s"} {
-		c, err := newCluster(program, fast)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer c.close()
-		text, err := os.ReadFile(c.path(configFile))
-		if err != nil || string(text) != c.config() || !strings.Contains(string(text), "failover_timeout: "+timeout) {
-			t.Errorf("want the shown file with a timeout of %s, got (%v):\n%s", timeout, err, text)
-		}
-		loaded, err := config.Load(os.ReadFile, c.path(configFile))
-		if err != nil {
-			t.Fatal(err)
-		}
-		if len(loaded.Warnings) > 0 {
-			t.Errorf("warnings: %v", loaded.Warnings)
-		}
-		if got := loaded.Apps[0].Command[0]; got != program {
-			t.Errorf("the app runs %q", got)
-		}
+	c, err := newCluster(program)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.close()
+	text, err := os.ReadFile(c.path(configFile))
+	if err != nil || string(text) != c.config() {
+		t.Errorf("want the shown file, got (%v):\n%s", err, text)
+	}
+	loaded, err := config.Load(os.ReadFile, c.path(configFile))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(loaded.Warnings) > 0 {
+		t.Errorf("warnings: %v", loaded.Warnings)
+	}
+	if got := loaded.Apps[0].Command[0]; got != program {
+		t.Errorf("the app runs %q", got)
 	}
 }

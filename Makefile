@@ -43,7 +43,7 @@ packer:
 demo: build ## three nodes: start, kill -9, failover, return, takeover, stop
 	bin/regent demo
 
-demo-fast: build ## the demo with a shorter failover timeout
+demo-fast: build ## the demo, only up to the failover
 	bin/regent demo --fast
 
 # Tests of whole systems run in real time, and a busy machine can fail them. They have their own target, and go through a script
@@ -292,7 +292,7 @@ chaos-address: ## the same faults for floating_ip and for keepalived; prints a t
 examples: ## redis and a floating address on three hosts, with faults; needs root
 	go test ./tests/chaos -run '^TestExample' -count=1 -parallel 3 -timeout 10m -examples $(TESTFLAGS)
 
-# Needs root, a clone with the whole history, and Debian's systemd, sudo, rpm, iproute2, nftables, busybox, python3,
+# Needs root, a clone with the whole history, and Debian's systemd, sudo, curl, rpm, iproute2, nftables, busybox, python3,
 # nginx, postgresql, rsync, xfsprogs, needrestart, dbus and docker.io, and compose 2: see docs/dev/testing.md. SLOW=1 adds rare faults, and needs podman, runc, bind9 and bind9-dnsutils.
 installation: package ## the packages on machines with systemd: the guide, units, and the examples for "regent run"; needs root
 	$(call GATE,./tests/install) -parallel 4 $(SHORT) -args -install

@@ -11,7 +11,7 @@ import (
 // ranBy maps each documentation page to the test that runs the page's commands.
 // Every page with commands needs an entry.
 var ranBy = map[string]string{
-	"README.md":                   ".ci/run; nginx and the nats CLI by TestReadme… in tests/install; regent run by TestDocumentedLines in tests/run; go install by TestGoInstallCanWork",
+	"README.md":                   ".ci/run; nginx and the nats CLI by TestReadme… in tests/install; regent run by TestDocumentedLines in tests/run",
 	"CHANGELOG.md":                "TestUpgradeFromTheRsyncRecipe in tests/install",
 	"docs/apps.md":                "TestGuides in tests/integration, which also runs the opening of most other guides",
 	"docs/keepalived.md":          "TestKeepalivedGuide in tests/install",
@@ -19,7 +19,7 @@ var ranBy = map[string]string{
 	"docs/unattended.md":          "TestUnattendedInstall and TestInstall in tests/install",
 	"docs/configuration.md":       "TestNight… in tests/external",
 	"docs/run.md":                 "TestDocumentedLines in tests/run",
-	"docs/quickstart.md":          "TestQuickstart in tests/integration",
+	"docs/quickstart.md":          "make demo; go install by TestGoInstallCanWork; the orders by TestQuickstart in tests/integration",
 	"docs/operations.md":          "TestNight… in tests/external; see TestOperationsCommandsAreRun",
 	"docs/maintenance.md":         "TestNight… and the tests of voters in tests/external; TestTypedCommands in tests/integration; TestInstall and TestSettingsInData… in tests/install; tests/upgrade",
 	"docs/monitoring.md":          "TestNotify in tests/external; the service by tests/install",

@@ -5,10 +5,8 @@ package install
 import (
 	"regexp"
 	"strings"
-	"syscall"
 	"testing"
 
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/guide"
 	"github.com/regent/regent/tests/internal/natscli"
 	"github.com/regent/regent/tests/internal/rig"
@@ -26,51 +24,31 @@ func readmeFiles(t *testing.T) (builtIn, ownNATS string) {
 	return builtIn, regexp.MustCompile(`(?m)^servers:.*\n`).ReplaceAllLiteralString(builtIn, blocks[1][1])
 }
 
-// TestReadmeExample types the commands of the README, and pulls the plug before the last one.
+// TestReadmeHasTheFileOfTheFirstCluster lets TestFirstCluster speak for the README too. It needs no machine.
+func TestReadmeHasTheFileOfTheFirstCluster(t *testing.T) {
+	blocks := yamlBlock.FindAllStringSubmatch(read(t, "docs/install.md"), -1)
+	grown := blocks[0][1] + blocks[len(blocks)-1][1]
+	config, _ := readmeFiles(t)
+	equal(t, "the README's file", config, regexp.MustCompile(` +#.*`).ReplaceAllString(grown, ""))
+}
+
+// TestReadmeExample applies the README's file, and types the lines for the nats CLI.
 func TestReadmeExample(t *testing.T) {
 	rig.Slow(t)
 	t.Parallel()
 	c, _ := installed(t)
-	for _, m := range c.all {
-		m.run(t, "sudo systemctl enable --now nginx")
+	_, section, _ := strings.Cut(read(t, "README.md"), "\n## How can I use it?")
+	steps := guide.Opening(section).Steps
+	if len(steps) != 2 {
+		t.Fatalf("the README has the commands %q, want two", steps)
 	}
-	readme := read(t, "README.md")
-	_, section, _ := strings.Cut(readme, "\n## How do I try it?")
-	look, try := guide.Opening(readme).Steps, guide.Opening(section).Steps
-	if len(look) != 2 || len(try) != 4 {
-		t.Fatalf("the README has the commands %q and %q, want two and four", look, try)
-	}
-	shown := func(m *machine, step guide.Step) (string, bool) {
-		out, err := m.try(step.Line)
-		t.Logf("%s$ %s\n%s", m.name, step.Line, out)
-		return out, step.Shows(rig.WithoutSlowNotices(out), err != nil)
-	}
-	shows := func(m *machine, step guide.Step) {
-		if out, ok := shown(m, step); !ok {
-			t.Fatalf("$ %s\n%s\nbut the README shows\n%s", step.Line, out, step.Output)
-		}
-	}
-	soonShows := func(m *machine, step guide.Step) {
-		wait.Seeing(t, "the README shows\n$ "+step.Line+"\n"+step.Output, func() (string, bool) { return shown(m, step) })
-	}
-	const getPage = "busybox wget -qO- http://10.0.0.9/"
 	config, _ := readmeFiles(t)
-	c.a.asRoot(t, "echo my site >/var/www/html/index.html")
 	c.edit(t, config)
-	shows(c.a, try[0])
-	soonShows(c.a, try[1])
-	c.hub.awaits(t, getPage, "my site")
-
+	contains(t, c.a.run(t, "sudo regent apply cluster.yaml --yes"), "web runs on regent@a")
 	c.a.run(t, "sudo sh -c 'cat >/usr/bin/nats; chmod +x /usr/bin/nats'", readFile(t, natscli.Path(t)))
-	shows(c.a, look[0])
-	soonShows(c.a, look[1])
-	shows(c.a, try[2])
-	soonShows(c.a, try[1])
-
-	c.hub.asRoot(t, "ip link set to-a nomaster")
-	c.a.signal(t, syscall.SIGKILL)
-	c.hub.awaits(t, "timeout 1 "+getPage, "my site")
-	soonShows(c.b, try[3])
+	for _, step := range steps {
+		c.a.typesLine(t, step)
+	}
 }
 
 // TestReadmeOnOwnNATS changes the README's file as the README says, for three stock servers.

@@ -35,8 +35,9 @@ type recipeRow struct {
 	write string // on the hub: stores the record $N at 10.0.0.9, and succeeds only if the service has acknowledged that
 	read  string // on the hub: prints the numbers of all records between white space. Other words are ignored.
 
-	life   string                     // optional, on a standby: ordinary life, beside that in ordinaryLife
-	onLoss func(*testing.T, *cluster) // optional; it runs while a is off, and the service answers again
+	life    string                     // optional, on a standby: ordinary life, beside that in ordinaryLife
+	onAside string                     // optional, on a machine that has set files aside: it must succeed
+	onLoss  func(*testing.T, *cluster) // optional; it runs while a is off, and the service answers again
 }
 
 // recipeRows has a row for each heading of the page. A file adds its rows with addRecipe.
@@ -238,6 +239,7 @@ func (r *recipeTrial) removeSetAside(t *testing.T, machines ...*machine) {
 				if i < 0 {
 					t.Fatalf("%s has set files aside:\n%s", found[1], out)
 				}
+				machines[i].asRoot(t, r.onAside)
 				if files, err := machines[i].tryAs("root", "test -e "+found[2]+"; find "+found[2]+" -type f | head -n 5; rm -r "+found[2]); err == nil {
 					t.Logf("removed on %s:\n%s", found[1], files)
 					removed = true
@@ -320,6 +322,7 @@ func (r *recipeTrial) losePower(t *testing.T) {
 			if record.acknowledged.Before(copied.Add(-heldBack)) || record.begun.After(lost) {
 				promise.Broken(t, "the record %d is lost. It is from %v before the power loss, and the copies were at most %v old",
 					record.number, lost.Sub(record.acknowledged), lost.Sub(copied))
+				break
 			}
 		}
 		r.records.forget(missing)

@@ -184,7 +184,11 @@ func (r *recipeTrial) beginWithoutRegent(t *testing.T) {
 func (r *recipeTrial) follow(t *testing.T) {
 	r.enter(t, r.first)
 	r.edit(t, guide.Example{Config: r.config}.AddTo(benchHead))
-	t.Log(r.a.patiently(t, "regent apply cluster.yaml --yes"))
+	said := r.a.patiently(t, "regent apply cluster.yaml --yes")
+	t.Log(said)
+	if strings.Contains(said, "recipes.md") {
+		t.Error("regent apply names a trap that the recipe should have cured")
+	}
 	r.enter(t, r.later)
 	r.servesOn(t, r.a)
 	forbidTwo(t, r.cluster.program, r.instances)

@@ -31,7 +31,7 @@ func TestRoutineWorkLeavesAnAppWithItsData(t *testing.T) {
 		s.runWithCopies()
 		s.lose("n1@h")
 		s.runs("web", "n2@h")
-		s.does("events", 0, "data_lost", "has written on n1@h between 2000-")
+		s.does("events", 0, "data_lost", "has written on n1@h between 2000-", "covers only what the app had written to its files")
 		s.Nodes["n1@h"].Link.Mend()
 		time.Sleep(30 * time.Second)
 		s.copy("n2@h", "n1@h", "n3@h")

@@ -95,6 +95,7 @@ func (l Loss) String() string {
 	if l.From == 0 {
 		return fmt.Sprintf("%s lacks all that the app has written until %s, last on %s", l.Dir, l.To.Format(timeFormat), l.Holder)
 	}
-	return fmt.Sprintf("%s may lack what the app has written on %s between %s and %s (%v)",
+	return fmt.Sprintf("%s may lack what the app has written on %s between %s and %s (%v). "+
+		"That span covers only what the app had written to its files, and not what it kept in memory",
 		l.Dir, l.Holder, l.From.Format(timeFormat), l.To.Format(timeFormat), l.To.Sub(l.From).Round(time.Second))
 }

@@ -137,8 +137,11 @@ func (d *Document) UnlikeLinesOfGroup(a *App, n node.Name) (lines []string) {
 
 func (f *finder) settings(a *App) {
 	accept := "If the difference is deliberate, run: regent reset " + string(a.Name) + " --accept-settings"
-	const toCopy = "Copy the change to all machines, or add the directory to the key data. "
 	for _, s := range a.Settings {
+		toCopy := "Copy the change to all machines. "
+		if slices.ContainsFunc(s.Names, func(name string) bool { return standby.MayJoinData(a.What, name) }) {
+			toCopy = "Copy the change to all machines, or add the directory to the key data. "
+		}
 		t := trouble.Trouble{Kind: trouble.StandbyDiffers, App: a.Name, Node: s.Node, Text: fmt.Sprintf("%s: %s", a.Name, a.SettingsText(s))}
 		switch s.State {
 		case SettingsAccepted:

@@ -57,3 +57,16 @@ func TestTheRecordOfAFormerUnitDoesNotCount(t *testing.T) {
 		}
 	}
 }
+
+func TestTheAdviceOffersNoDirectoryThatIsDataAlready(t *testing.T) {
+	what := &standby.What{Kind: standby.Project, Name: "/srv/shop/compose.yaml", Data: []string{"/srv/shop"}}
+	for name, want := range map[string]bool{
+		"image shop:1": false, "variable KEY of .env": false, "mounted path /srv/shop/conf": false, "mounted path /srv/shopping": true,
+	} {
+		d := Document{Apps: []App{{Name: "shop", Node: "n1@a", What: what, Settings: []SettingsDifference{{Node: "n2@b", State: SettingsOverdue, Names: []string{name}}}}}}
+		text := strings.Join(d.Troubles().Of(trouble.SettingsDiffer).Sentences(), "\n")
+		if strings.Contains(text, "add the directory") != want || !strings.Contains(text, "Copy the change") {
+			t.Errorf("got %q", text)
+		}
+	}
+}

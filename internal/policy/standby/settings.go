@@ -3,6 +3,7 @@ package standby
 import (
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/regent/regent/policy"
@@ -23,6 +24,21 @@ const Unreadable = "?"
 
 // HasSettings reports whether the nodes compare the settings of such an app.
 func (k Kind) HasSettings() bool { return k == Unit || k == Project }
+
+// MayJoinData reports whether a new entry in the key data could bring a setting to the standbys. w may be nil.
+func MayJoinData(w *What, setting string) bool {
+	if strings.HasPrefix(setting, "image ") {
+		return false
+	}
+	if w == nil {
+		return true
+	}
+	file := w.Name // a project's services and variables come from its directory
+	if _, rest, hasPath := strings.Cut(setting, " /"); hasPath {
+		file = "/" + rest
+	}
+	return !slices.ContainsFunc(w.Data, func(dir string) bool { return strings.HasPrefix(file+"/", dir+"/") })
+}
 
 // Settings is the value of the key settings.APP. Its methods leave the maps of their receiver as they are.
 type Settings struct {

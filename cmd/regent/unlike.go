@@ -61,10 +61,13 @@ func (c *client) withFreshGroup(ctx context.Context, doc *status.Document, app p
 	return c.withFreshSettings(ctx, doc, func(a *status.App) bool { return a.Name == app || slices.Contains(a.Together, app) })
 }
 
-// warnIfUnlike names the differences of node n. doc may be nil.
+// warnIfUnlike names the differences of node n, and the data that the app's group would not find there. doc may be nil.
 func (c *client) warnIfUnlike(doc *status.Document, app policy.App, n node.Name) {
 	if a := doc.FindApp(app); a != nil {
 		c.warnOnce(doc.UnlikeLinesOfGroup(a, n))
+		c.warnOnce(doc.RemarkLines(func(_ status.Node, r status.Remark) bool {
+			return r.Kind == status.RemarkStorage && (r.App == app || slices.Contains(a.Together, r.App))
+		}))
 	}
 }
 

@@ -188,7 +188,10 @@ func (p *planner) noteNodes() {
 	}
 	for _, n := range p.nodes {
 		for _, app := range slices.Sorted(maps.Keys(n.Storage)) {
-			p.note("%s on %s: %s", app, join(p.where(func(o Node) bool { return o.Storage[app] == n.Storage[app] })), n.Storage[app])
+			for text := range strings.SplitSeq(n.Storage[app], "\n") {
+				alike := p.where(func(o Node) bool { return slices.Contains(strings.Split(o.Storage[app], "\n"), text) })
+				p.note("%s on %s: %s", app, join(alike), text)
+			}
 		}
 	}
 	p.noteCopies()

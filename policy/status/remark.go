@@ -45,7 +45,7 @@ const (
 	RemarkStray     RemarkKind = "stray"     // containers or other work of the app may run without regent, and the node does not stop that
 	RemarkContainer RemarkKind = "container" // a container of the app is unhealthy or paused, or Docker does not tell
 	RemarkStopped   RemarkKind = "stopped"   // the node has stopped containers that ran without regent
-	RemarkStorage   RemarkKind = "storage"   // a Compose project does not say where its data lives, or names what it does not have
+	RemarkStorage   RemarkKind = "storage"   // an app would not find all its data on another machine, or a Compose project names data that it does not have
 	RemarkTimer     RemarkKind = "timer"     // a systemd timer triggers the app's unit, but the app has no schedule
 
 	RemarkVoterAddress RemarkKind = "voter_address" // the machine has lost the address at which the others seek its voter

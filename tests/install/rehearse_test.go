@@ -189,7 +189,7 @@ func TestRehearsalOfAComposeProject(t *testing.T) {
 	c.a.awaits(t, checkSays, "db:/data")
 	c.serves(t)
 	before = c.a.run(t, containers)
-	c.a.fails(t, rehearseB, "might start on old volumes")
+	c.a.fails(t, rehearseB, "might start without its data")
 	equal(t, "the containers", c.a.run(t, containers), before)
 	contains(t, c.b.run(t, "sudo regent verify"), "no violation")
 }

@@ -102,7 +102,7 @@ func unsettled(d *status.Document, a *status.App) string {
 			switch {
 			case r.App != a.Name:
 			case r.Kind == status.RemarkStorage:
-				return fmt.Sprintf("might start on old volumes. On %s, %s", n.Name, r.Text)
+				return fmt.Sprintf("might start without its data. On %s, %s", n.Name, r.Text)
 			case r.Kind == status.RemarkDRBDBehind:
 				return fmt.Sprintf("might start on old data. On %s, %s", n.Name, r.Text)
 			case slices.Contains(blockingRemarks, r.Kind):

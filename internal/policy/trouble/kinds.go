@@ -202,7 +202,7 @@ var Table = []Row{
 	{Kind: PortTaken, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "another program has a port of an app on a standby"},
 	{Kind: Stray, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "containers or other work of an app may run without regent"},
 	{Kind: Container, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "a container is unhealthy or paused, or Docker does not tell"},
-	{Kind: Storage, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "a Compose project does not say correctly where its data lives"},
+	{Kind: Storage, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "an app would not find all its data on another machine, or a Compose project names data that it lacks"},
 	{Kind: Timer, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "a systemd timer triggers the unit of an app that has no schedule"},
 	{Kind: VoterAddress, Level: Degraded, Topic: appsOfNode, Meaning: "a machine has lost the address at which the others seek its voter"},
 	{Kind: LoginExpires, Level: Degraded, Topic: "login of {node}", Meaning: "the login of a node for NATS expires within two weeks"},

@@ -27,6 +27,8 @@ func (r *Reloader) survey(files *config.Config, plan config.Reload) *config.Surv
 	copies := async.Go(func() { s.Copies = r.surveyCopies(files) })
 	var linkWarnings map[policy.App]string
 	links := async.Go(func() { linkWarnings = r.surveyLinks(files) })
+	var trapWarnings map[policy.App][]string
+	traps := async.Go(func() { trapWarnings = r.surveyTraps(files) })
 	s.Running, s.Unreleased = r.runningUnits(files, plan.Config), r.unreleased(files)
 	s.Unreleased = slices.DeleteFunc(s.Unreleased, func(unit string) bool { // an earlier plan has named the others
 		return !slices.ContainsFunc(r.Agent.Config().Apps, func(a config.App) bool { return a.Unit == unit })
@@ -34,8 +36,28 @@ func (r *Reloader) survey(files *config.Config, plan config.Reload) *config.Surv
 	<-storage
 	<-copies
 	<-links
-	addLinkWarnings(&s, linkWarnings)
+	<-traps
+	for app, text := range linkWarnings {
+		addWarnings(&s, app, text)
+	}
+	for app, texts := range trapWarnings {
+		addWarnings(&s, app, texts...)
+	}
 	return &s
+}
+
+// addWarnings prefers the warnings about copies, because "regent apply" reads those again after the app's first start.
+func addWarnings(s *config.Survey, app policy.App, texts ...string) {
+	for _, text := range texts {
+		switch {
+		case s.Copies[app] != nil:
+			s.Copies[app] = append(s.Copies[app], text)
+		case s.Storage[app] == "":
+			s.Storage[app] = text
+		default:
+			s.Storage[app] += "\n" + text
+		}
+	}
 }
 
 // runningUnits returns the units of the files that run without regent. next is the configuration after the reload.

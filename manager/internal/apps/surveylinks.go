@@ -49,18 +49,6 @@ func (r *Reloader) linksOut(files *config.Config, app config.App) []appdata.Link
 	return links
 }
 
-// addLinkWarnings prefers the warnings about copies, because "regent apply" reads those again after the app's first start.
-// Only a Compose project has another text in Storage, and it has no warning about links.
-func addLinkWarnings(s *config.Survey, warnings map[policy.App]string) {
-	for app, text := range warnings {
-		if s.Copies[app] != nil {
-			s.Copies[app] = append(s.Copies[app], text)
-		} else {
-			s.Storage[app] = text
-		}
-	}
-}
-
 // checkDataKind passes if the disk hangs. A change of the app must be possible while its NFS server is down.
 func checkDataKind(w workload.Workload) error {
 	var err error

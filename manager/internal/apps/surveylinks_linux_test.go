@@ -109,8 +109,9 @@ func TestTheSurveyNamesLinksOutOfTheData(t *testing.T) {
 
 func TestAWarningAboutLinksMakesNoAppLookCopied(t *testing.T) {
 	s := config.Survey{Copies: map[policy.App][]string{"db": {"a database"}}, Storage: map[policy.App]string{}}
-	addLinkWarnings(&s, map[policy.App]string{"db": "a link", "web": "a link"})
-	if !slices.Equal(s.Copies["db"], []string{"a database", "a link"}) || s.Copies["web"] != nil || s.Storage["web"] != "a link" {
+	addWarnings(&s, "db", "a link")
+	addWarnings(&s, "web", "a link", "a trap")
+	if !slices.Equal(s.Copies["db"], []string{"a database", "a link"}) || s.Copies["web"] != nil || s.Storage["web"] != "a link\na trap" {
 		t.Errorf("got %q and %q", s.Copies, s.Storage)
 	}
 }

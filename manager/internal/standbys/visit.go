@@ -59,6 +59,7 @@ func (s *Standbys) fingerprint(ctx context.Context, group []policy.App) {
 	look := func(_ int, app policy.App) {
 		s.Apps.Fingerprint(app)
 		s.reportSettings(s.life, app)
+		s.Apps.RemarkStorage(app)
 	}
 	async.ReceiveWithin(ctx, async.Go(func() { async.Each(group, look) }), diskMax)
 }

@@ -39,6 +39,8 @@ func MayRun(string) bool { return false }
 
 func Describe(string) (etc.Service, bool) { return etc.Service{}, false }
 
+func ReadOutline(string) (Outline, bool) { return Outline{}, false }
+
 func Program(string) string { return "" }
 
 func Launch(context.Context, string) (appdata.Launch, error) {

@@ -28,3 +28,12 @@ type StandIn struct {
 	StopTimeout time.Duration
 	OwnTime     bool // see Keeper
 }
+
+// Outline says which service a unit runs, and where that may keep its state.
+type Outline struct {
+	Names     []string // with its aliases
+	Commands  [][]string
+	Env       []string
+	EnvFiles  []string // may have wildcards
+	StateDirs []string
+}

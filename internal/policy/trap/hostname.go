@@ -1,0 +1,82 @@
+package trap
+
+// Which directories have the name of their host? Files don't count: those with that name are logs, locks and mails.
+
+import (
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// containerHost is the host name that Docker and podman make up for each new container.
+var containerHost = regexp.MustCompile(`^[0-9a-f]{12}$`)
+
+// erlangNode is the first half of a name such as rabbit@a. Mnesia puts its own name before it.
+var erlangNode = regexp.MustCompile(`^(?:Mnesia\.)?([A-Za-z][\w-]*)@([\w.-]+)$`)
+
+// MayNameHost reports whether a directory with this name belongs in App.Dirs.
+func MayNameHost(name, host string) bool {
+	return isNodeOf(name, host) || hasWord(name, host)
+}
+
+// NeedsProof reports whether a name may as well be a mailbox, such as info@example.com. Such a directory belongs in
+// App.Dirs only if it has one of NodeFiles.
+func NeedsProof(name string) bool {
+	_, host, _ := strings.Cut(name, "@")
+	return strings.Contains(host, ".")
+}
+
+// NodeFiles returns names that only the directory of an Erlang node has.
+func NodeFiles() []string { return []string{"schema.DAT", "msg_stores"} }
+
+func isNodeOf(name, host string) bool {
+	found := erlangNode.FindStringSubmatch(name)
+	if found == nil {
+		return false
+	}
+	return strings.EqualFold(short(found[2]), short(host)) || containerHost.MatchString(found[2])
+}
+
+func short(host string) string {
+	first, _, _ := strings.Cut(host, ".")
+	return first
+}
+
+// hasWord is false for hosts such as a, db and web, because many directories have such names by chance.
+func hasWord(name, host string) bool {
+	host = short(host)
+	if len(host) < 4 || !strings.ContainsAny(host, "0123456789") || !strings.Contains(name, host) {
+		return false
+	}
+	return regexp.MustCompile(`(^|[._-])` + regexp.QuoteMeta(host) + `($|[._-])`).MatchString(name)
+}
+
+// dirOfHost returns a directory that another machine would not use. Only the form NAME@HOST is sure. A directory that
+// is named after the machine alone may belong to a backup server, which has one for each of its clients.
+func (a App) dirOfHost() (dir string, isSure bool) {
+	for _, each := range slices.Sorted(slices.Values(a.Dirs)) {
+		name := path.Base(each)
+		if !isNodeOf(name, a.Host) {
+			if dir == "" {
+				dir = each
+			}
+			continue
+		}
+		found := erlangNode.FindStringSubmatch(name)
+		if !a.Settings.fixesNode(found[1]) && !a.Settings.fixesHost(found[2]) {
+			return each, true
+		}
+	}
+	return dir, false
+}
+
+// fixesNode reports whether the settings spell a node's name out, as in rabbit@localhost. rabbit@$HOSTNAME does not count.
+func (s Settings) fixesNode(name string) bool {
+	return s.matches(`(^|[\s=:"'])` + regexp.QuoteMeta(name) + `@[\w.-]+($|[\s"',}\]])`)
+}
+
+// fixesHost reports whether a container always gets this host name.
+func (s Settings) fixesHost(host string) bool {
+	return s.matches(`(?i)hostname["']?[\s=:]+["']?` + regexp.QuoteMeta(short(host)) + `($|[\s"'.,}])`)
+}

@@ -1,0 +1,63 @@
+package trap
+
+import (
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// Settings are the lines of an app's files, and then its variables and its command lines. A later line wins.
+// The services differ in their syntax, but all write a key before its value.
+type Settings []string
+
+// Lines returns the lines of a file without its comments.
+func Lines(text string) (s Settings) {
+	for line := range strings.Lines(text) {
+		line, _, _ = strings.Cut(line, " #")
+		line = strings.TrimSpace(line)
+		if line != "" && line[0] != '#' {
+			s = append(s, line)
+		}
+	}
+	return s
+}
+
+var include = regexp.MustCompile(`^!?include(?:_try|(_?dir))?[\s=]+["']?([^\s"']+)`)
+
+// Included returns the pattern of the files that a line of a file includes, or "".
+func Included(file, line string) string {
+	found := include.FindStringSubmatch(line)
+	if found == nil {
+		return ""
+	}
+	isDir, pattern := found[1] != "", found[2]
+	if !path.IsAbs(pattern) {
+		pattern = path.Join(path.Dir(file), pattern)
+	}
+	if isDir {
+		return path.Join(pattern, "*.c*nf") // .conf or .cnf
+	}
+	return pattern
+}
+
+// value returns the last value of a key, also in the forms --key and RABBITMQ_KEY. It is empty if there is none.
+func (s Settings) value(key string) string {
+	pattern := regexp.MustCompile(`(?:^|^export |\s--|RABBITMQ_)` + key + `[\s=:]+(""|''|["']?[^\s"']+)`)
+	for _, line := range slices.Backward(s) {
+		if found := pattern.FindStringSubmatch(line); found != nil {
+			if text := strings.Trim(found[1], `"'`); text != "" {
+				return text
+			}
+			return emptyValue
+		}
+	}
+	return ""
+}
+
+// emptyValue is the value of a key that is set to nothing.
+const emptyValue = `""`
+
+func (s Settings) matches(pattern string) bool {
+	return slices.ContainsFunc(s, regexp.MustCompile(pattern).MatchString)
+}

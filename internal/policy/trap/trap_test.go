@@ -1,0 +1,113 @@
+package trap
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestATrapIsNamedUntilItIsCured(t *testing.T) {
+	for _, c := range []struct{ unit, settings, data, want string }{
+		{"rabbitmq-server.service", "#NODENAME=rabbit@localhost", "", "NODENAME"},
+		{"rabbitmq-server.service", "NODENAME=bunny", "", "NODENAME"},
+		{"rabbitmq-server.service", "NODENAME=rabbit@$HOSTNAME", "", "NODENAME"},
+		{"rabbitmq-server.service", "NODENAME=rabbit@localhost", "", ""},
+		{"rabbitmq-server.service", "RABBITMQ_NODENAME=rabbit@localhost", "", ""},
+		{"redis.service", "appendonly no", "", "config set appendonly yes"},
+		{"redis-server@x.service", "appendonly yes\nappendonly no", "", "config set appendonly yes"},
+		{"redis-server.service", "appendonly no\nappendonly yes # why", "", ""},
+		{"redis-server.service", "appendonly no\nredis-server --appendonly yes", "", ""},
+		{"redis-server.service", `save ""`, "", ""},
+		{"mosquitto.service", "persistence true", "", "autosave_interval"},
+		{"mosquitto.service", "persistence true\nautosave_interval 0", "", "autosave_interval"},
+		{"mosquitto.service", "persistence true\nautosave_interval 1800", "", "autosave_interval"},
+		{"mosquitto.service", "persistence true\nautosave_interval 5", "", ""},
+		{"mosquitto.service", "persistence false", "", ""},
+		{"postfix@-.service", "", "/var/spool/postfix", "cron"},
+		{"postfix@-.service", "", "/var/mail", ""},
+		{"dovecot.service", "mail_location = mbox:~/mail:INBOX=/var/mail/%u", "/var/mail", "mail_location"},
+		{"dovecot.service", "mail_location = mbox:/srv/mail/%u:INBOX=/var/mail/%u", "/var/mail", ""},
+		{"bind9.service", "", "/var/lib/bind", "/var/cache/bind"},
+		{"named.service", "", "/var/cache/bind", ""},
+		{"slapd.service", "olcDbDirectory: /var/lib/ldap", "/var/lib/ldap", "slapd.d"},
+		{"slapd.service", "olcDbDirectory: /var/lib/ldap", "/etc/ldap", ""},
+		{"smbd.service", "netbios name = a", "/srv/share", "/var/lib/samba"},
+		{"smbd.service", "; netbios name = a", "/var/lib/samba", "netbios name"},
+		{"smbd.service", "   netbios name = a", "/var/lib/samba", ""},
+		{"postgresql@15-main.service", "", "/etc/postgresql/15", "all of /etc/postgresql"},
+		{"postgresql@15-main.service", "", "/etc/postgresql", ""},
+		{"postgresql@15-main.service", "", "/var/lib/postgresql", ""},
+		{"redis-exporter.service", "", "", ""},
+	} {
+		inData := func(file string) bool { return c.data != "" && strings.HasPrefix(file, c.data) }
+		f := Judge(App{Service: Find(c.unit), Settings: Lines(c.settings), Host: "a", Moves: inData, Copies: inData})
+		got := strings.Join(f.Notes, "\n")
+		if len(f.Empty) > 0 || len(f.Notes) > 1 || !strings.Contains(got, c.want) || c.want == "" && got != "" {
+			t.Errorf("%+v: got %q", c, f)
+		}
+	}
+}
+
+func TestOnlyTheNameOfANodeIsSureToBeOfItsHost(t *testing.T) {
+	const empty, note = "empty", "note"
+	for _, c := range []struct{ host, dir, settings, want string }{
+		{"a", "rabbit@a", "", empty},
+		{"a.example.com", "rabbit@a", "", empty},
+		{"db", "Mnesia.ejabberd@db.example.com", "", empty},
+		{"a", "rabbit@3f2a1b9c0d4e", "", empty},
+		{"a", "rabbit@a", "app -sname rabbit@$(hostname)", empty},
+		{"a", "rabbit@a", "hostname: ${HOSTNAME}", empty},
+		{"a", "rabbit@a", "hostname: amqp", empty},
+		{"a", "rabbit@a", "app -sname rabbit@a", ""},
+		{"db", "rabbit@db", `    hostname: "db"`, ""},
+		{"a", "rabbit@localhost", "", ""},
+		{"a", "rabbit@b", "", ""},
+		{"a", "a", "", ""},
+		{"db", "db", "", ""},
+		{"web", "web-cache", "", ""},
+		{"web1", "web10", "", ""},
+		{"web1", "web1", "", note},
+		{"web1.example.com", "state-web1", "", note},
+	} {
+		a := App{Host: c.host, Settings: Lines(c.settings)}
+		if MayNameHost(c.dir, c.host) {
+			a.Dirs = []string{"/data/" + c.dir}
+		}
+		f, got := Judge(a), ""
+		if strings.Contains(f.Remark(), c.dir) {
+			got = empty
+		} else if len(f.All()) > 0 {
+			got = note
+		}
+		if got != c.want {
+			t.Errorf("%+v: got %q", c, f)
+		}
+	}
+}
+
+func TestRabbitMQGetsOneLine(t *testing.T) {
+	f := Judge(App{Service: Find("rabbitmq-server.service"), Host: "a", Dirs: []string{"/var/lib/rabbitmq/mnesia/rabbit@a"}})
+	if len(f.All()) != 1 || !strings.Contains(f.Remark(), "NODENAME") {
+		t.Errorf("got %q", f)
+	}
+}
+
+func TestTheSettingsSayWhereTheStateIs(t *testing.T) {
+	for _, c := range []struct{ unit, settings, want string }{
+		{"redis.service", "", "/var/lib/redis"},
+		{"redis.service", "dir \"/srv/redis/\"\nappenddirname x", "/srv/redis"},
+		{"redis.service", "dir ./", ""},
+		{"redis.service", `save ""`, ""},
+		{"redis.service", "save \"\"\nappendonly yes", "/var/lib/redis"},
+		{"mosquitto.service", "", ""},
+		{"mariadb.service", "datadir    = /srv/db", "/srv/db"},
+		{"postgresql@15-main.service", "data_directory = '/srv/pg'\t\t# another directory", "/srv/pg"},
+		{"nginx.service", "dir /srv", ""},
+	} {
+		if got, _ := Find(c.unit).State(Lines(c.settings)); got != c.want {
+			t.Errorf("%+v: got %q", c, got)
+		}
+	}
+	if got := Find("postgresql@15-main.service").SettingsFile(nil); got != "/etc/postgresql/15/main/postgresql.conf" {
+		t.Errorf("PostgreSQL has its settings in %s", got)
+	}
+}

@@ -1,0 +1,66 @@
+package storage
+
+// What lies near the top of some directories?
+
+import (
+	"context"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/regent/regent/internal/policy/appdata"
+)
+
+// A node repeats a glance as long as it runs, so these limits keep it at a few milliseconds.
+const (
+	glanceDepth   = 4
+	glanceDirsMax = 200
+	glanceNames   = 5000
+)
+
+// Glance calls visit() for the entries below some directories, level by level. It opens no file, and follows no link
+// below the top. It skips what it can't read, and blocks if a disk hangs.
+func Glance(ctx context.Context, dirs []string, visit func(path string, entry fs.DirEntry)) {
+	opened, seen := 0, 0
+	for range glanceDepth {
+		var below []string
+		for _, dir := range dirs {
+			if opened == glanceDirsMax || seen >= glanceNames || ctx.Err() != nil {
+				return
+			}
+			entries := firstEntries(dir)
+			opened++
+			seen += len(entries)
+			for _, entry := range entries {
+				if !appdata.IsData(entry.Name()) || strings.Contains(entry.Name(), ".set-aside-") {
+					continue
+				}
+				path := filepath.Join(dir, entry.Name())
+				visit(path, entry)
+				if entry.IsDir() {
+					below = append(below, path)
+				}
+			}
+		}
+		dirs = below
+	}
+}
+
+func firstEntries(dir string) []fs.DirEntry {
+	file, err := os.Open(dir + "/.") // the dot keeps it from opening a pipe or a device
+	if err != nil {
+		return nil
+	}
+	defer func() { _ = file.Close() }()
+	entries, _ := file.ReadDir(namesAtOnce) // a part is enough
+	slices.SortFunc(entries, func(a, b fs.DirEntry) int { return strings.Compare(a.Name(), b.Name()) })
+	return entries
+}
+
+// IsLocalDir reports whether a directory exists, and lies on no storage that all machines share.
+func IsLocalDir(dir string) bool {
+	info, err := os.Stat(dir)
+	return err == nil && info.IsDir() && mayHaveLocalFiles(dir)
+}

@@ -1,0 +1,197 @@
+package workload
+
+// Would the app find its data on another machine? Package trap judges, and this file gathers the facts.
+
+import (
+	"context"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/regent/regent/internal/disk"
+	"github.com/regent/regent/internal/policy/appdata"
+	"github.com/regent/regent/internal/policy/trap"
+	"github.com/regent/regent/manager/internal/mount"
+	"github.com/regent/regent/manager/internal/storage"
+	systemdunit "github.com/regent/regent/manager/internal/unit"
+)
+
+const (
+	trapSearchMax   = 10 * time.Second // Docker may be slow to locate a volume
+	settingsSizeMax = 1 << 20          // bytes
+	includesMax     = 3                // levels; files may include each other
+)
+
+// Traps judges an app that may move. It fails if systemd does not describe the app's unit. It blocks if a disk hangs.
+// isFirst says that this node is the first in the app's list.
+func (w Workload) Traps(isFirst bool) (_ trap.Findings, ok bool) {
+	var outline systemdunit.Outline
+	if _, isUnit := w.body.(unit); isUnit {
+		if outline, ok = systemdunit.ReadOutline(w.def.Unit); !ok {
+			return trap.Findings{}, false
+		}
+	}
+	if !isFirst && w.awaitsSettings(outline) {
+		return trap.Findings{}, true
+	}
+	host, _ := os.Hostname() // without it, no name matches
+	return w.trapsOf(outline, host), true
+}
+
+// awaitsSettings reports whether the first copy will replace the service's settings, and so may bring a cure.
+func (w Workload) awaitsSettings(outline systemdunit.Outline) bool {
+	file := trap.Find(outline.Names...).SettingsFile(slices.Concat(outline.Commands...))
+	return file != "" && slices.ContainsFunc(w.VisibleData(), func(dir storage.Dir) bool {
+		return dir.Kept && appdata.Contains(dir.Name, file) && disk.Missing(filepath.Join(dir.Name, storage.FileName(w.def.Name)))
+	})
+}
+
+func (w Workload) trapsOf(outline systemdunit.Outline, host string) trap.Findings {
+	ctx, cancel := context.WithTimeout(context.Background(), trapSearchMax)
+	defer cancel()
+	d := w.def
+	a := trap.App{Service: trap.Find(outline.Names...), Host: host, Moves: d.movesWithApp, Copies: w.isCopied}
+	a.Settings = d.trapSettings(a.Service, outline)
+	a.Dirs = w.dirsNamedAfter(ctx, host)
+	if !(disks{d}).groupMayAttach() { // an earlier member may bring the disk with the state
+		a.State = d.stateLeftBehind(ctx, a, outline)
+	}
+	return trap.Judge(a)
+}
+
+func (d Definition) trapSettings(service trap.Service, outline systemdunit.Outline) (all trap.Settings) {
+	files := append([]string{service.SettingsFile(slices.Concat(outline.Commands...))}, outline.EnvFiles...)
+	if d.Compose != "" {
+		files = []string{d.Compose, filepath.Join(filepath.Dir(d.Compose), ".env")}
+	}
+	for _, pattern := range files {
+		all = append(all, readSettings(pattern, includesMax)...)
+	}
+	all = append(all, outline.Env...)
+	for _, name := range slices.Sorted(maps.Keys(d.Env)) {
+		all = append(all, name+"="+d.Env[name])
+	}
+	for _, command := range append(slices.Clone(outline.Commands), d.Command) {
+		all = append(all, strings.Join(command, " "))
+	}
+	return all
+}
+
+// readSettings leaves out what it can't read.
+func readSettings(pattern string, levels int) (all trap.Settings) {
+	if pattern == "" || levels < 0 {
+		return nil
+	}
+	files, _ := filepath.Glob(pattern)
+	for _, file := range files {
+		info, err := os.Stat(file)
+		if err != nil || !info.Mode().IsRegular() || info.Size() > settingsSizeMax {
+			continue
+		}
+		text, _ := os.ReadFile(file)
+		for _, line := range trap.Lines(string(text)) {
+			all = append(all, line)
+			all = append(all, readSettings(trap.Included(file, line), levels-1)...)
+		}
+	}
+	return all
+}
+
+// dirsNamedAfter returns trap.App.Dirs.
+func (w Workload) dirsNamedAfter(ctx context.Context, host string) (found []string) {
+	var tops []string
+	for _, dir := range w.def.stamped() {
+		path, err := dir.Locate(ctx)
+		if err == nil && path != "" && (!dir.Mount || mount.Holds(path)) {
+			tops = append(tops, path)
+		}
+	}
+	if len(w.def.Mounts) > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, diskSearchMax)
+		defer cancel()
+	}
+	storage.Glance(ctx, tops, func(path string, entry fs.DirEntry) {
+		if !entry.IsDir() || !trap.MayNameHost(entry.Name(), host) {
+			return
+		}
+		has := func(name string) bool { return !disk.Missing(filepath.Join(path, name)) }
+		if !trap.NeedsProof(entry.Name()) || slices.ContainsFunc(trap.NodeFiles(), has) {
+			found = append(found, path)
+		}
+	})
+	return found
+}
+
+// stateLeftBehind returns trap.App.State. It touches no directory that moves, because that may be on a disk of the app.
+func (d Definition) stateLeftBehind(ctx context.Context, a trap.App, outline systemdunit.Outline) (found []string) {
+	stays := func(dir string) bool {
+		isNamed := slices.ContainsFunc(found, func(other string) bool { return appdata.Overlap(dir, other) })
+		return dir != "" && !isNamed && !d.movesWithApp(dir) && storage.IsLocalDir(dir)
+	}
+	for _, dir := range outline.StateDirs {
+		if stays(dir) && hasContent(ctx, dir) {
+			found = append(found, dir)
+		}
+	}
+	dir, patterns := a.Service.State(a.Settings)
+	if stays(dir) {
+		found = append(found, dir)
+	}
+	for _, pattern := range patterns {
+		if dir := filepath.Dir(pattern); stays(dir) {
+			if files, _ := filepath.Glob(pattern); len(files) > 0 {
+				found = append(found, dir)
+			}
+		}
+	}
+	return found
+}
+
+// hasContent does not count empty files, such as locks.
+func hasContent(ctx context.Context, dir string) (has bool) {
+	storage.Glance(ctx, []string{dir}, func(_ string, entry fs.DirEntry) {
+		if !has && entry.Type().IsRegular() {
+			info, err := entry.Info()
+			has = err == nil && info.Size() > 0
+		}
+	})
+	return has
+}
+
+// movesWithApp reports whether the data or a disk of the app's group has a directory, or a part of it. Who names only a
+// part has made a choice. A job may use the data of the app that it follows.
+func (d Definition) movesWithApp(dir string) bool {
+	group := d.Config.Together(d.Name)
+	var named []string
+	for _, app := range d.Config.Apps {
+		if app.Name == d.Name || slices.Contains(group, app.Name) || slices.Contains(d.With, app.Name) {
+			named = append(named, dirsOf(app)...)
+		}
+	}
+	if slices.ContainsFunc(named, func(other string) bool { return appdata.Overlap(dir, other) }) {
+		return true
+	}
+	dir = disk.WithoutLinks(dir)
+	return slices.ContainsFunc(named, func(other string) bool { return appdata.Overlap(dir, disk.WithoutLinks(other)) })
+}
+
+// isCopied reports whether the copies of the app have a file.
+func (w Workload) isCopied(file string) bool {
+	return slices.ContainsFunc(w.VisibleData(), func(dir storage.Dir) bool {
+		inside, isInside := strings.CutPrefix(file, dir.Name+"/")
+		if !dir.Kept || !isInside {
+			return false
+		}
+		for parent := filepath.Dir(inside); parent != "."; parent = filepath.Dir(parent) {
+			if dir.Except.LeavesOut(parent, true) {
+				return false
+			}
+		}
+		return !dir.Except.LeavesOut(inside, false)
+	})
+}

@@ -9,6 +9,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -211,7 +212,7 @@ func (k *courier) refusals(checks []checkedNode) error {
 			for i := range n.Errors {
 				n.Errors[i] = k.named(n.Errors[i])
 			}
-			n.err = usage("apply on "+string(n.name), "%s", strings.Join(n.Errors, "; ")).withHint("fix the file, and run the command again")
+			n.err = usage("apply on "+string(n.name), "%s", strings.Join(n.Errors, "; ")).withHint(k.hintForErrors(n.Errors))
 		}
 		if i := slices.IndexFunc(n.Changes, func(c config.Change) bool { return c.Effect == config.Unusable }); i >= 0 {
 			c := n.Changes[i]
@@ -225,6 +226,18 @@ func (k *courier) refusals(checks []checkedNode) error {
 	}
 	mergeEqualErrors(nodes, errs)
 	return changedNothing(joinErrors(errs))
+}
+
+// unknownToOlder matches what version 0.5.0 says about a host's name in the place of a node, and about the value auto.
+var unknownToOlder = regexp.MustCompile(`no host part|names no node on the host|found the string "auto"`)
+
+// hintForErrors tells a mistake in the file from a spelling that only the node doesn't know yet.
+func (k *courier) hintForErrors(messages []string) string {
+	_, err := config.Load(func(string) ([]byte, error) { return k.file, nil }, k.name)
+	if err == nil && slices.ContainsFunc(messages, unknownToOlder.MatchString) {
+		return "an older regent can't read this file. Upgrade first, or write whole names such as regent@a, and remove each key with the value auto"
+	}
+	return "fix the file, and run the command again"
 }
 
 func changedNothing(err error) error {

@@ -43,6 +43,7 @@ Different commands, environments or leases are warnings.
 
 With --merge, the files belong to one node, and are checked as that node merges them.
 
+Without errors, a table says on which nodes each app may run, and which data regent copies.
 For each app with a schedule, the command prints the next three due times.
 
 The last line of the output says which set of defaults the apps use: "rules: erlang" or
@@ -114,6 +115,7 @@ type configCheck struct {
 	Rules    policy.Rules `json:"rules"` // empty if there are errors
 	Findings []finding    `json:"findings"`
 	Jobs     []dueTimes   `json:"jobs,omitempty"`
+	Apps     []appSummary `json:"apps,omitempty"` // empty if there are errors
 	errors   int
 	external bool // the nodes use an external NATS
 }
@@ -142,6 +144,9 @@ func checkConfigs(files []string, merge, external bool, now time.Time) *configCh
 		}
 		c.compareOwn(files, loaded, file, cfg)
 		c.Rules, loaded[file] = cfg.Rules, cfg
+		if len(c.Apps) == 0 {
+			c.Apps = summarize(cfg)
+		}
 		if cfg.RulesGiven {
 			if withRules != nil && withRules.Rules != cfg.Rules && min(len(withRules.Specs), len(cfg.Specs)) == 0 { // Compare reports this if both files have distributed apps
 				c.addDifferences(rulesFile, file, config.Difference{What: "rules", A: string(withRules.Rules), B: string(cfg.Rules)})
@@ -159,10 +164,11 @@ func checkConfigs(files []string, merge, external bool, now time.Time) *configCh
 	if len(files) > 1 {
 		if all, err := manager.LoadConfig(files...); err == nil {
 			c.Rules = all.Rules // one file may set the rules for the others
+			c.Apps = summarize(all)
 		}
 	}
 	if c.OK = c.errors == 0; !c.OK {
-		c.Rules = ""
+		c.Rules, c.Apps = "", nil
 	}
 	return c
 }
@@ -237,6 +243,7 @@ func (c *configCheck) String() string {
 			fmt.Fprintln(&b, "  hint:", f.Hint)
 		}
 	}
+	b.WriteString(summaryTable(c.Apps))
 	for _, due := range c.Jobs {
 		fmt.Fprintln(&b, due)
 	}

@@ -21,7 +21,7 @@ func newConfigShow() *cobra.Command {
 		Annotations: reads(access.Admin),
 		Short:       "Merge configuration files and print the result, with all defaults",
 		Long: `Merges the files and prints the result as YAML, with all defaults. The output is a valid
-configuration, and can replace the files.
+configuration, and can replace the files. The value "auto" means the same as no key.
 
 Without FILE, the command prints the settings that all nodes of the running cluster share:
 the distributed apps, the rules and the servers. The rest, such as commands, is in the files

@@ -146,7 +146,7 @@ func (s *setup) install(source string, i invitation) error {
 	host, _ := os.Hostname()
 	host, _, _ = strings.Cut(host, ".")
 	own := slices.DeleteFunc(s.config.Nodes(), func(n node.Name) bool {
-		return n != s.self && (s.self != "" || !strings.HasPrefix(n.Host()+".", host+"."))
+		return n != s.self && !strings.HasPrefix(n.Host()+".", cmp.Or(string(s.self), host)+".") // --node may name a host
 	})
 	if len(own) == 0 {
 		return usage(title(s.command), "%s is in no list of %s, which names %s", cmp.Or(string(s.self), "the host name "+host), source, status.JoinFirst(s.config.Nodes(), 10, ", ")).

@@ -19,8 +19,8 @@ const (
 
 func (a *Announce) keys() []key {
 	return []key{
-		{"command", command(&a.Command), "The owner runs this command [to point the clients at itself](sites.md), as soon as the app is ready. A failure never stops or moves the app. Short form: `announce: [...]`."},
-		{"every", duration(&a.Every, announceEveryMin), "The owner repeats the command this often. The default is `1m`."},
+		{"command", command(&a.Command), "The owner runs it [to point the clients at itself](sites.md). Short form: `announce: [...]`."},
+		{"every", duration(&a.Every, announceEveryMin), "How often it runs again. The default is `1m`."},
 	}
 }
 
@@ -56,6 +56,6 @@ func (d *decoder) checkAnnounce(a *App, isIncluded bool) {
 	case isIncluded:
 		d.errorf(at, "%s is a part of another app, so it can't have announce", a.Name).Hint = "give announce to the app that includes it"
 	case a.Local:
-		d.errorf(at, "%s has announce, but no key nodes. Each copy would take the clients from the others", a.Name).Hint = "add nodes: all"
+		d.errorf(at, "%s has announce, but no key nodes. Each instance would take the clients from the others", a.Name).Hint = "add nodes: all"
 	}
 }

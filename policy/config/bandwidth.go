@@ -29,7 +29,7 @@ var (
 
 // bandwidth returns the field for bytes per second.
 func bandwidth(dst *policy.Bytes) field {
-	return bind(dst, "rate, such as `10MB/s` or `80Mbit/s`", formatBandwidth, func(d *decoder, v tree.Value, what string) policy.Bytes {
+	return bind(dst, "rate", formatBandwidth, func(d *decoder, v tree.Value, what string) policy.Bytes {
 		rate, ok := parseBandwidth(v.Text)
 		if !ok {
 			d.expected(v, "a rate in bytes or bits for "+what).Hint = "write it like 2.5MB/s or 20Mbit/s. For no limit, remove the key"

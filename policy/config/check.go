@@ -54,6 +54,7 @@ func (d *decoder) finish() {
 	d.checkCluster(c)
 	d.checkNATS(c)
 	d.checkHosts(c)
+	d.checkAddresses(c)
 	d.checkStrays(c)
 	d.warnAboutNoEffect(c)
 	d.warnAboutLongerLease(c)
@@ -64,6 +65,7 @@ func (d *decoder) finish() {
 func (d *decoder) finishApps(c *Config) {
 	apps := map[policy.App]App{}
 	for _, s := range c.Specs {
+		delete(d.emptyApps, s.App) // an app in Go needs no further key
 		apps[s.App] = newApp(s.App, c.Rules)
 	}
 	if !d.readApps(apps) {
@@ -113,7 +115,10 @@ func (d *decoder) finishApps(c *Config) {
 			s.Together = groups[s.App]
 		} else if len(c.Specs) > 0 && a.Defined() && includedBy[a.Name] == "" {
 			d.warnAboutLocalApp(c, a.Name, withoutCommand)
+		} else if len(c.Specs) == 0 && includedBy[a.Name] == "" {
+			d.warnAboutNoLists(c, a)
 		}
+		d.warnAboutEmptyApp(a, includedBy[a.Name] != "")
 	}
 	d.checkFreeze(c)
 	d.checkCopies(c)
@@ -172,7 +177,8 @@ func (d *decoder) checkCluster(c *Config) {
 func (d *decoder) warnAboutNoEffect(c *Config) {
 	for _, at := range []listPositions{c.at.mandatory, c.at.optional} {
 		if !c.Sync.Defined && len(at.nodes) > 0 {
-			w := d.warnf(at.list, "the list has no effect: without sync_nodes_timeout the node does not wait")
+			timeout := words(syncPrefix+"timeout", "sync.timeout")(slices.Contains(c.at.erlangFiles, at.list.File))
+			w := d.warnf(at.list, "the list has no effect: without %s the node does not wait", timeout)
 			w.Hint = "give a timeout, or infinity"
 		}
 	}

@@ -42,13 +42,16 @@ func (a App) CopyPause() time.Duration {
 	return a.copyPause
 }
 
-// AsksForCopyPause reports whether a file gives the app a time in its key "copy_pause".
+// AsksForCopyPause reports whether a file gives the app a time in its key "copy_pause" that is not the default.
 func (a App) AsksForCopyPause() bool { return a.copyPause > 0 }
 
 // checkCopies needs App.Local and App.MaxLag.
 func (d *decoder) checkCopies(c *Config) {
-	for _, a := range c.Apps {
+	for i, a := range c.Apps {
 		d.checkCopyKeys(c, a)
+		if a.copyPause == defaultCopyPause { // writing the default changes nothing
+			c.Apps[i].copyPause, c.Apps[i].copyPauseGiven = 0, false
+		}
 		if a.CopyEvery > 0 {
 			d.checkCopiedData(a)
 			d.checkExcept(a)
@@ -69,8 +72,8 @@ func (d *decoder) checkCopyKeys(c *Config, a App) {
 		d.errorf(at, "%s has copy_pause, but no copy_every", a.Name).Hint = "add copy_every: 1m, or remove copy_pause"
 	case a.CopyEvery == 0:
 	case a.copyPause > a.CopyEvery/4:
-		e := d.errorf(d.keyAt(a.Name, "copy_pause", "copy_every"), "%s has copy_pause: %v, so it could stand still for more than a quarter of the time", a.Name, a.copyPause)
-		e.Hint = fmt.Sprintf("lower copy_pause to %v, or raise copy_every", a.CopyEvery/4)
+		e := d.errorf(d.keyAt(a.Name, "copy_pause", "copy_every"), "%s has copy_pause: %v, so it could be paused for more than a quarter of the time", a.Name, a.copyPause)
+		e.Hint = fmt.Sprintf("lower copy_pause to %v, or raise copy_every", (a.CopyEvery / 4).Truncate(time.Millisecond))
 	case len(a.Data) == 0:
 		d.errorf(at, "%s has copy_every, but no data", a.Name).Hint = "name its directories in data, or remove copy_every. A mount needs no copies"
 	case a.Local && len(c.Specs) > 0:
@@ -89,7 +92,7 @@ func (d *decoder) checkCopiedData(a App) {
 		if s.IsVolume() {
 			if strings.Contains(string(s), ":") {
 				e := d.errorf(at, "%s has copy_every, but its data %q is an anonymous volume", a.Name, s)
-				e.Hint = "give the volume a name in the Compose file, and write that name in data"
+				e.Hint = "give the volume a name in the Compose file, and write that name in data. If the volume has a name, leave out the colon and the path"
 			}
 			continue
 		}

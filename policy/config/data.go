@@ -31,6 +31,8 @@ const (
 
 var volumeName = regexp.MustCompile(`^(\w[\w.-]*|[\w.-]+:/\PC*)$`)
 
+const colonHint = "Docker's form SOURCE:TARGET does not work here. Name only the directory on the machine, or the volume of a Compose project"
+
 var notOnePath = regexp.MustCompile(`[*?$]|[, ]/`)
 
 // storages returns the field for one Storage or a list. It sorts them.
@@ -56,8 +58,13 @@ func (d *decoder) storage(v tree.Value, what string) Storage {
 	case name == "" || volumeName.MatchString(name):
 		return Storage(name)
 	case !path.IsAbs(name) || strings.ContainsFunc(name, unicode.IsControl):
-		d.expected(v, expected)
+		if e := d.expected(v, expected); strings.Contains(name, ":") {
+			e.Hint = colonHint
+		}
 	default:
+		if strings.Contains(name, ":") {
+			d.warnf(v.At, "%s: %q has a colon, and is taken as the name of one directory", what, tree.Clip(name)).Hint = colonHint
+		}
 		return Storage(path.Clean(name))
 	}
 	return ""
@@ -66,7 +73,7 @@ func (d *decoder) storage(v tree.Value, what string) Storage {
 func (a *App) defaultMaxLag() time.Duration { return max(defaultMaxLag, 3*a.CopyEvery) }
 
 func maxLag(a *App) field {
-	return duration(&a.MaxLag, maxLagMin).printIfUnset(func() bool { return a.MaxLag == 0 || a.MaxLag == a.defaultMaxLag() }, "")
+	return autoDuration(&a.MaxLag, maxLagMin).printIfUnset(func() bool { return a.MaxLag == 0 || a.MaxLag == a.defaultMaxLag() }, "")
 }
 
 // checkData refuses the entries of "data" and "disposable" that could have no effect, or that contradict another key.
@@ -93,6 +100,8 @@ func (d *decoder) checkData(c *Config) {
 				d.warnf(at, "the data %q of %s is taken as the name of one directory. Patterns and variables are not expanded, and a list needs brackets: [/srv/a, /srv/b]", s, a.Name)
 			}
 			switch mounter := mounted.appAt(string(s)); {
+			case s.IsVolume() && a.Compose == "" && strings.Contains(string(s), ":"):
+				d.errorf(at, "the data %q of %s is not an absolute path", s, a.Name).Hint = colonHint
 			case s.IsVolume() && a.Compose == "":
 				d.errorf(at, "the data %q of %s is not an absolute path", s, a.Name).Hint = "begin it with /. Only a Compose project can name a volume"
 			case systemPath.MatchString(string(s)):

@@ -51,7 +51,7 @@ func TestBadDataIsRefused(t *testing.T) {
 
 func TestDataThatIsMeantAsSeveralPathsGetsAWarning(t *testing.T) {
 	for data, want := range map[string]int{"/srv/a, /srv/b": 1, "/srv/a /srv/b": 1, "/srv/*": 1, "/srv/${REGENT_NODE}": 1, "/srv/a, b": 0} {
-		if c := yamlConfig(t, "apps: {a: {command: [x], data: '"+data+"'}}"); len(c.Warnings) != want {
+		if c := yamlConfig(t, "apps: {a: {nodes: [n@a], command: [x], data: '"+data+"'}}"); len(c.Warnings) != want {
 			t.Errorf("%s: got %v", data, c.Warnings)
 		}
 	}

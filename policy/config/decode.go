@@ -29,6 +29,13 @@ type decoder struct {
 	entryAt    map[entryID]Position
 	includedAt map[policy.App][]Position // positions of the elements of App.Included
 
+	emptyApps    map[policy.App]tree.Value // the apps without a key in any file
+	appsWithKeys map[policy.App]bool
+
+	suspects Diagnostics  // warnings that are probably the cause of all errors
+	unitless []bareNumber // see suggestUnits
+	trial    bareNumber   // a text to read in the place of one such number
+
 	// If no file sets "rules", the first non-empty one of these fields is used.
 	distributedRules, appRules, lastRules policy.Rules
 }
@@ -95,7 +102,7 @@ func (d *decoder) object(v tree.Value, what, prefix string, keys []key) {
 		case name == "nats" && (what == "ready" || what == "health"):
 			d.errorf(p.Key.At, "%s is not supported by this version", prefix+name)
 		default:
-			d.errorf(p.Key.At, "unknown key %s in %s", tree.Clip(name), what).Hint = unknownKeyHint(name, keys)
+			d.errorf(p.Key.At, "unknown key %s in %s", tree.Clip(name), what).Hint = unknownKeyHint(p, what, keys)
 		}
 	}
 }
@@ -123,7 +130,8 @@ func (d *decoder) pairs(v tree.Value, what string) []tree.Pair {
 	switch {
 	case v.Kind == tree.Map, v.Kind == tree.Null:
 	case !v.Erlang:
-		d.expected(v, "a mapping for "+what)
+		e := d.expected(v, "a mapping for "+what)
+		e.Hint = cmp.Or(e.Hint, mappingHint(v, what))
 	case !v.IsList():
 		d.expected(v, "{Key, Value} pairs for "+what)
 	default:
@@ -156,7 +164,8 @@ func (d *decoder) pairs(v tree.Value, what string) []tree.Pair {
 func (d *decoder) list(v tree.Value, what string) []tree.Value {
 	switch {
 	case !v.IsList():
-		d.expected(v, what)
+		e := d.expected(v, what)
+		e.Hint = cmp.Or(e.Hint, listHint(v))
 	case len(v.Items) > maxEntries:
 		d.errorf(v.Items[maxEntries].At, "more than %d entries in %s", maxEntries, what)
 	default:
@@ -194,7 +203,8 @@ func (d *decoder) textOrEmpty(v tree.Value, what string) string {
 func readWord[T ~string](d *decoder, v tree.Value, what string, choices ...T) T {
 	if !slices.Contains(choices, T(v.Text)) {
 		last := len(choices) - 1
-		d.expected(v, fmt.Sprintf("%s or %s for %s", join(choices[:last], plain), choices[last], what))
+		e := d.expected(v, fmt.Sprintf("%s or %s for %s", join(choices[:last], plain), choices[last], what))
+		e.Hint = cmp.Or(e.Hint, wordHint(v, what))
 		return ""
 	}
 	return T(v.Text)
@@ -238,9 +248,9 @@ const maxDuration = (1<<32 - 1) * time.Millisecond
 
 // duration reads a Go duration from YAML, or a number of units from Erlang.
 func (d *decoder) duration(v tree.Value, what string, unit, least time.Duration) time.Duration {
-	units, example := "milliseconds", "write %[1]sms or %[1]ss"
-	if unit == time.Second {
-		units, example = "seconds", "write %ss"
+	units := words("seconds", "milliseconds")(unit == time.Second)
+	if d.trial.at == v.At && d.trial.text != "" {
+		v.Text = d.trial.text
 	}
 	n, err := time.ParseDuration(v.Text)
 	if v.Erlang {
@@ -251,7 +261,8 @@ func (d *decoder) duration(v tree.Value, what string, unit, least time.Duration)
 	case v.Erlang && v.Kind != tree.Int:
 		d.expected(v, "an integer number of "+units+" for "+what)
 	case err != nil && (v.Kind == tree.Int || v.Kind == tree.Float):
-		d.errorf(v.At, "%s has no unit", what).Hint = fmt.Sprintf(example, v.Text)
+		d.errorf(v.At, "%s has no unit", what).Hint = "the units are ms, s, m and h"
+		d.unitless = append(d.unitless, bareNumber{v.At, v.Text})
 	case err != nil:
 		e := d.expected(v, "a duration like 5s or 200ms for "+what)
 		e.Hint = cmp.Or(e.Hint, "the units are ms, s, m and h, without a space; a day is 24h")

@@ -84,11 +84,11 @@ func leavesOf(definition tree.Value) (leaves []leaf) {
 			l.inner, l.value.Kind, l.value.Text = nested("notify"), tree.Bool, "true"
 		default:
 			for _, inner := range entriesOf(p.Value) {
-				leaves = append(leaves, leaf{p.Key, inner.Key, inner.Value})
+				leaves = append(leaves, leaf{p.Key, inner.Key, inner.Value}.withoutAuto())
 			}
 			continue
 		}
-		leaves = append(leaves, l)
+		leaves = append(leaves, l.withoutAuto())
 	}
 	return leaves
 }
@@ -141,7 +141,7 @@ func (d *decoder) checkDefaults(v tree.Value) {
 			d.object(v, what, what+".", times.keys)
 		}
 	}
-	d.object(v, "defaults", "", keys)
+	d.object(v, inDefaults, "", keys)
 	d.checkRestartWhen(a)
 }
 
@@ -153,6 +153,7 @@ func refuseDefault(reason string) func(*decoder, tree.Value, string) {
 
 // readApps reads the definitions in all files, and adds the defaults. It reports whether the defaults are usable.
 func (d *decoder) readApps(apps map[policy.App]App) bool {
+	d.checkAppNames()
 	before := len(d.errors)
 	shared := d.readDefaults()
 	var given []sharedLeaf
@@ -203,11 +204,22 @@ func (d *decoder) chooseDefaults(takers []*taker, shared []leaf) (given []shared
 			}
 		}
 		if !fitsSome {
-			d.warnf(l.at(), "the default %s fits no app: it is for %s", tree.Clip(l.path()), rule.whom).Hint = "remove it"
+			d.warnf(l.at(), "the default %s fits no app: it is for %s", tree.Clip(l.path()), rule.whom).Hint = hintForUnusedDefault(l)
 		}
 		given = append(given, s)
 	}
 	return given
+}
+
+// hintForUnusedDefault knows that the default is seldom the mistake. More often an app lacks a key.
+func hintForUnusedDefault(l leaf) string {
+	switch l.outer.Text {
+	case "copy_every", "max_lag":
+		return "give an app the keys that it lacks, such as data: /srv/wiki and nodes: all. Without data, nothing is copied"
+	case "copy_pause", "copy_bandwidth", "copy_except", "database_copies":
+		return "give an app the keys data and copy_every, or remove the default"
+	}
+	return "give an app the key that it lacks, or remove the default"
 }
 
 // giveDefaults reads the chosen defaults into their apps. It drops the warnings, because checkDefaults has reported them.

@@ -74,8 +74,7 @@ apps:
 		"unless-stopped": {"apps: {a: {unit: a.service, restart: unless-stopped}}", "apps: {a: {unit: a.service, restart: always, " + always + "}}"},
 		"on-failure":     {"defaults: {restart: always}\napps: {a: {command: [x], restart: on-failure}}", "apps: {a: {command: [x]}}"},
 		"no":             {"defaults: {restart: {max: 9}, type: transient}\napps: {a: {command: [x], restart: no}}", "apps: {a: {command: [x], restart: {max: 0}, on_crash_loop: stop}}"},
-		"no for a job":   {"defaults: {restart: {max: 9, backoff: 1m}}\napps: {a: {command: [x], schedule: '@daily', restart: no}, b: {}}", "apps: {a: {command: [x], schedule: '@daily'}, b: {restart: {max: 9, backoff: 1m}}}"},
-		"own crash loop": {"defaults: {restart: always}\napps: {a: {on_crash_loop: stop, restart: {max: 9}}}", "apps: {a: {type: permanent, on_crash_loop: stop, restart: {max: 9}}}"},
+		"no for a job":   {"defaults: {restart: {max: 9, backoff: 1m}}\napps: {a: {command: [x], schedule: '@daily', restart: no}, b: {nats: true}}", "apps: {a: {command: [x], schedule: '@daily'}, b: {restart: {max: 9, backoff: 1m}}}"},
 		"Erlang's rules": {"rules: erlang\napps: {a: {restart: always}, b: {restart: on-failure}}", "rules: erlang\napps: {a: {restart: {when: always, max: 3}, " + always + "}, b: {restart: {max: 3}, on_crash_loop: next_node}}"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -192,6 +191,16 @@ func TestAlwaysDiffersFromPermanent(t *testing.T) {
 		again := yamlConfig(t, c.YAML())
 		if c.Apps[0].Restart.Always != want || again.Apps[0].Restart.Always != want {
 			t.Errorf("%s: want Always %v in:\n%s", keys, want, c.YAML())
+		}
+	}
+}
+
+func TestAlwaysFromDefaultsGoesWithAnOwnCrashLoop(t *testing.T) {
+	c := yamlConfig(t, threeMachines+"defaults: {restart: always}\napps: {a: {on_crash_loop: stop, restart: {max: 9}}, b: {restart: on-failure}}")
+	for _, c := range []*Config{c, yamlConfig(t, c.YAML())} {
+		a, b := c.Apps[0], c.Apps[1]
+		if !a.Restart.Always || a.Type != policy.Permanent || a.OnCrashLoop != policy.CrashStop || a.Restart.Max != 9 || b.Restart.Always {
+			t.Errorf("got:\n%s", c.YAML())
 		}
 	}
 }

@@ -8,12 +8,12 @@ import (
 )
 
 // OverlapWarning is the warning about App.Overlap.
-const OverlapWarning = "takeover overlap acts as exclusive: the old copy stops before the new one starts"
+const OverlapWarning = "takeover overlap acts as exclusive: the old instance stops before the new one starts"
 
 func takeoverMode(a *App) field {
 	return oneOf(&a.Takeover, policy.Exclusive, policy.Never).before(func(d *decoder, v *tree.Value) {
 		if a.Overlap = v.Text == "overlap"; a.Overlap {
-			d.warnf(v.At, OverlapWarning).Hint = "remove the key; docs/embed.md says how the new copy gets its state"
+			d.warnf(v.At, OverlapWarning).Hint = "remove the key; docs/embed.md says how the new instance gets its state"
 			v.Text = string(policy.Exclusive)
 		}
 	})

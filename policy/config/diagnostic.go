@@ -100,17 +100,6 @@ func oneLine(s string) string {
 	return b.String()
 }
 
-func unknownKeyHint(name string, keys []key) string {
-	known := join(keys, func(k key) string { return k.name })
-	if outer, inner, dotted := strings.Cut(name, "."); dotted && findKey(keys, outer) != nil {
-		return oneLine(fmt.Sprintf("nest the keys; in YAML, write %s: {%s: ...}", outer, tree.Clip(inner)))
-	}
-	if strings.HasPrefix(name, "//") || strings.HasPrefix(name, "/*") {
-		return "remove the comment, or begin it with #"
-	}
-	return cmp.Or(misplacedKeyHint(name), synonymHint(name, keys), spellingHint(name, keys), "known keys: "+known)
-}
-
 func templateHint(text string) string {
 	return words("regent expands nothing: expand the variables of a template first", "")(strings.Contains(text, "${"))
 }
@@ -130,11 +119,18 @@ func misplacedKeyHint(name string) string {
 
 // spellingHint names the most similar key, if one is similar enough.
 func spellingHint(name string, keys []key) string {
-	names := convert(keys, func(k key) string { return k.name })
-	if similar := MostSimilar(name, names); similar != "" && !isOtherWord(name, similar) {
+	if similar := similarKey(name, keys); similar != "" {
 		return "did you mean " + similar + "?"
 	}
 	return ""
+}
+
+func similarKey(name string, keys []key) string {
+	similar := MostSimilar(name, convert(keys, func(k key) string { return k.name }))
+	if isOtherWord(name, similar) {
+		return ""
+	}
+	return similar
 }
 
 // MostSimilar returns the known name that a misspelled name probably means, or "" if none is close.

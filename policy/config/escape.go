@@ -12,7 +12,7 @@ type Escape string
 
 // Warning quotes nothing of the command but the name of this program.
 func (e Escape) Warning() string {
-	return "the command uses " + string(e) + ", whose work runs outside of regent. A stop or a failover may not end it, so two copies can run"
+	return "the command uses " + string(e) + ", whose work runs outside of regent. A stop or a failover may not end it, so two instances can run"
 }
 
 // KeepsGuests reports whether the program is a daemon whose containers or virtual machines outlive it.

@@ -34,7 +34,8 @@ type field struct {
 	entry   string // placeholder for the names in a mapping, such as NODE in addresses.NODE
 	keys    []key  // the nested keys of the value, or of each entry
 
-	choices []string // all possible values, for the schema; nil: there are others
+	choices   []string // all possible values, for the schema; nil: there are others
+	takesAuto bool     // see orAuto
 }
 
 // before returns a field that calls a function before it reads a value.
@@ -140,7 +141,7 @@ var bytesPattern = regexp.MustCompile(`^(\d+(?:\.\d+)?) ?(?:([KMGT])I?)?B?$`)
 // byteCount returns the field for a size such as 512M. M, MB and MiB all mean 1024 K.
 func byteCount(dst *policy.Bytes, least policy.Bytes) field {
 	const most policy.Bytes = 1 << 50
-	return bind(dst, "size, such as `512M`", policy.Bytes.String, func(d *decoder, v tree.Value, what string) policy.Bytes {
+	return bind(dst, "size", policy.Bytes.String, func(d *decoder, v tree.Value, what string) policy.Bytes {
 		v = d.number(v)
 		m := bytesPattern.FindStringSubmatch(strings.ToUpper(v.Text))
 		if m == nil {
@@ -186,7 +187,7 @@ func seconds(dst *time.Duration) field {
 // durationByStore is a duration with one default for the embedded NATS and one for an external NATS.
 func durationByStore(dst *time.Duration, embedded, external time.Duration) field {
 	comment := fmt.Sprintf("# %v, or %v with an external NATS", embedded, external)
-	return duration(dst, time.Millisecond).printIfUnset(func() bool { return *dst == 0 }, comment)
+	return autoDuration(dst, time.Millisecond).printIfUnset(func() bool { return *dst == 0 }, comment)
 }
 
 // timeout returns the field for a duration or infinity.

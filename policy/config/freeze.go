@@ -13,11 +13,12 @@ import (
 // defaultFreeze covers a switch that reboots, and its spanning tree.
 const defaultFreeze = time.Minute
 
-// freeze returns the field for that key. It prints no default, because many apps can't have it.
+// freeze returns the field for that key. Its default is no time, because a time also lets the app stay frozen beside a successor.
 func freeze(a *App) field {
 	f := duration(&a.freeze, 0).before(func(d *decoder, v *tree.Value) {
 		a.freezeGiven, d.entryAt[entryID{"freeze", string(a.Name)}] = true, v.At
 	})
+	f = f.orAuto(func(*decoder) { a.freeze, a.freezeGiven = 0, false })
 	return f.printIfUnset(func() bool { return !a.freezeGiven }, "")
 }
 
@@ -79,7 +80,7 @@ func (d *decoder) checkFreeze(c *Config) {
 		}
 		switch at, f := d.entryAt[entryID{"freeze", string(a.Name)}], c.Freeze(a); {
 		case a.Local && len(c.Specs) > 0:
-			d.errorf(at, "%s can't be frozen, because it has no key nodes", a.Name).Hint = "remove freeze. A local app runs on during a pause of the network"
+			d.errorf(at, "%s can't be frozen, because it has no key nodes", a.Name).Hint = "remove freeze. A local app keeps running during an outage"
 		case a.AsksForFreeze() && f.Bar != "":
 			d.errorf(at, "%s can't be frozen, because %s", a.Name, f.Bar).Hint = "remove freeze. The node kills such an app when its lease runs out"
 		case a.freeze != f.Limit:

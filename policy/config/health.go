@@ -20,35 +20,35 @@ func defaultChecks() policy.Checks {
 	}
 }
 
-func retries(c *policy.Check, effect string) key {
-	return key{"retries", integer(&c.Retries, 1, 1_000_000), "After this many failures in a row, " + effect + "."}
+func retries(c *policy.Check) key {
+	return key{"retries", integer(&c.Retries, 1, 1_000_000), "This many failures in a row count. `ready` tries until `start_timeout`."}
 }
 
-// appCheck returns the field for a check. Without a message, there is no kind "notify". A later file may change its times, or
+// appCheck returns the field for a check. A later file may change its times, or
 // replace its kind.
-func appCheck(c *policy.Check, message string, more ...key) field {
+func appCheck(c *policy.Check, hasNotify bool, more ...key) field {
 	kinds := []key{
 		{"http", httpURL(&c.HTTP), "A GET must return a status from 200 to 399."},
 		{"tcp", hostPort(&c.TCP).before(defaultToLocalhost), "The address must accept a connection."},
 		{"exec", command(&c.Exec), "The command must exit with 0."},
-		{"notify", boolean(&c.Notify).printIfUnset(func() bool { return !c.Notify }, ""), "The app must send " + code(message) + "."},
+		{"notify", boolean(&c.Notify).printIfUnset(func() bool { return !c.Notify }, ""), "The app must send `READY=1` for `ready`, or `WATCHDOG=1` for `health`."},
 	}
-	names, allowed := "http, tcp, exec and notify", "`notify`, or the keys below"
-	if message == "" {
-		kinds, names, allowed = kinds[:len(kinds)-1], "http, tcp and exec", "the keys below"
+	names, allowed := "http, tcp, exec and notify", "`notify`, or a check"
+	if !hasNotify {
+		kinds, names, allowed = kinds[:len(kinds)-1], "http, tcp and exec", "a check"
 	}
 	trust := []key{
-		{"ca_file", text(&c.CAFile, "a file").before(warnAboutExpansion), "An https check trusts only the certificates in this PEM file. A relative path begins at `dir`."},
-		{"skip_verify", boolean(&c.SkipVerify).printIfUnset(func() bool { return !c.SkipVerify }, ""), "An https check accepts every certificate."},
+		{"ca_file", text(&c.CAFile, "a file").before(warnAboutExpansion), "Trust only the certificates in this PEM file."},
+		{"skip_verify", boolean(&c.SkipVerify).printIfUnset(func() bool { return !c.SkipVerify }, ""), "Accept every certificate."},
 	}
 	f := block(slices.Concat(kinds, trust, []key{
-		{"interval", duration(&c.Interval, 10*time.Millisecond), "The pause between two checks."},
+		{"interval", duration(&c.Interval, 10*time.Millisecond), "The time between two checks."},
 		{"timeout", duration(&c.Timeout, time.Millisecond), "A check fails if it takes longer."},
 	}, more))
 	f.allowed = allowed
 	forgetKind := func() { c.HTTP, c.TCP, c.Exec, c.Notify = "", "", nil, false }
 	f.read = func(d *decoder, v tree.Value, what string) {
-		if v.IsText() && v.Text == "notify" && message != "" {
+		if v.IsText() && v.Text == "notify" && hasNotify {
 			forgetKind()
 			c.Notify, c.CAFile, c.SkipVerify = true, "", false
 			return
@@ -74,8 +74,7 @@ func appCheck(c *policy.Check, message string, more ...key) field {
 			d.object(v, what, what+".", keys)
 		}
 		if len(d.errors) == before && (given > 1 || !c.IsSet()) {
-			example := words(`[{tcp, "localhost:80"}]`, `{tcp: "localhost:80"}`)(v.Erlang)
-			d.errorf(v.At, "%s needs exactly one of %s", what, names).Hint = "for example, write " + example
+			d.errorf(v.At, "%s needs exactly one of %s", what, names).Hint = checkHint(v, what)
 		}
 		switch https := strings.HasPrefix(strings.ToLower(c.HTTP), "https:"); {
 		case https && !trustGiven:
@@ -102,6 +101,8 @@ func httpURL(dst *string) field {
 		s := d.text(v, "a URL for "+what)
 		if s != "" && !webAddress.MatchString(s) {
 			d.expected(v, "a URL like http://localhost:8080/health for "+what)
+		} else if s != "" {
+			d.warnAboutURL(v)
 		}
 		return s
 	})

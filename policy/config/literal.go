@@ -23,6 +23,14 @@ func warnAboutExpansion(d *decoder, v *tree.Value) {
 	}
 }
 
+// warnAboutUser finds Docker's form USER:GROUP.
+func warnAboutUser(d *decoder, v *tree.Value) {
+	warnAboutExpansion(d, v)
+	if strings.Contains(v.Text, ":") && !shellSyntax.MatchString(v.Text) {
+		d.warnf(v.At, "no user has a colon in its name").Hint = "give the group in the key group"
+	}
+}
+
 // asText makes true and false texts, as they are written.
 func asText(v tree.Value) tree.Value {
 	if v.Kind == tree.Bool {

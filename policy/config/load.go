@@ -35,7 +35,23 @@ func LoadWithParams(read Reader, files []string, params []Param) (*Config, error
 
 // LoadWithZones is LoadWithParams, and also refuses a time zone that does not exist. Pass time.LoadLocation.
 func LoadWithZones(read Reader, zones func(string) (*time.Location, error), files []string, params []Param) (*Config, error) {
-	l := loader{read: read, decoder: newDecoder(zones)}
+	read = readOnce(read)
+	load := func(trial bareNumber) *loader {
+		l := &loader{read: read, decoder: newDecoder(zones)}
+		l.trial = trial
+		l.load(files, params)
+		return l
+	}
+	l := load(bareNumber{})
+	if len(l.errors) > 0 {
+		l.suggestUnits(load)
+		return nil, l.errors.sorted(l.files)
+	}
+	l.config.Warnings = l.warnings.sorted(l.files)
+	return l.config, nil
+}
+
+func (l *loader) load(files []string, params []Param) {
 	l.config.at.origin = origin{files: slices.Clone(files), params: params}
 	for _, name := range files {
 		l.files = append(l.files, name)
@@ -57,11 +73,12 @@ func LoadWithZones(read Reader, zones func(string) (*time.Location, error), file
 	for _, r := range l.repairs {
 		report(r.Position, "%s", r.Message)
 	}
-	if len(l.errors) > 0 {
-		return nil, l.errors.sorted(l.files)
+	if len(l.errors) > 0 && len(l.suspects) > 0 {
+		l.errors = l.suspects // the other errors would blame apps that are right
 	}
-	l.config.Warnings = l.warnings.sorted(l.files)
-	return l.config, nil
+	for _, s := range l.suspects {
+		l.warnf(s.Position, "%s", s.Message).Hint = s.Hint
+	}
 }
 
 // Files returns the names of the files that Load has read, also of included ones.
@@ -161,8 +178,23 @@ func (l *loader) yamlFile(name string, src []byte) {
 			l.warnf(v.At, "the file has no settings")
 		}
 		l.lastRules = policy.RegentRules
-		l.object(v, "the configuration", "", l.config.keys())
+		l.object(withoutEnvelope(v), atTop, "", l.config.keys())
 	}
+}
+
+// withoutEnvelope returns the configuration in the output of "regent config show --json". Any other file stays as it is.
+func withoutEnvelope(v tree.Value) tree.Value {
+	if len(v.Pairs) != 2 {
+		return v
+	}
+	values := map[string]tree.Value{}
+	for _, p := range v.Pairs {
+		values[p.Key.Text] = p.Value
+	}
+	if values["schema"].Text == "1" && values["config"].Kind == tree.Map {
+		return values["config"]
+	}
+	return v
 }
 
 func (l *loader) erlangFile(name string, src []byte, parents []string) {

@@ -39,35 +39,32 @@ func (d *decoder) warnAboutLocalApp(c *Config, name policy.App, withoutCommand [
 		w.Hint = "use the same name in distributed and in apps"
 		return
 	}
-	w := d.warnf(c.at.distributed, "%s has no list of nodes: every node that starts it runs a copy", name)
-	w.Hint = "if only one copy may run, give the app the key nodes"
+	w := d.warnf(c.at.distributed, "%s has no list of nodes: every node that starts it runs an instance", name)
+	w.Hint = "if only one instance may run, give the app the key nodes"
 }
 
-// synonyms has the names that other tools use for a key, without capitals, - and _.
-var synonyms = map[string][]string{
-	"floating_ip": {"vip", "vips", "ip", "virtualip", "virtualips", "virtualipaddress", "ipaddr", "ipaddress", "address"},
-	"command":     {"cmd", "exec", "execstart", "run"},
-	"dir":         {"cwd", "workdir", "workingdir", "workingdirectory", "directory"},
-	"env":         {"environment"},
-	"unit":        {"service", "systemd"},
-	"nodes":       {"hosts", "machines", "servers", "on"},
-	"defaults":    {"common", "shared", "global", "appdefaults"},
-	"health":      {"healthcheck"},
-
-	"failover_timeout": {"failover"},
-}
-
-func synonymHint(name string, keys []key) string {
-	name = strings.NewReplacer("-", "", "_", "").Replace(strings.ToLower(name))
-	if name == "timeout" && findKey(keys, "failover_timeout") != nil {
-		return "did you mean failover_timeout, start_timeout, stop: {timeout: ...} or schedule: {timeout: ...}?"
+// warnAboutNoLists is for files in which no app has nodes. These keys make sense only for an app that runs once.
+// A node that only knows the address of a voter takes its lists from the cluster.
+func (d *decoder) warnAboutNoLists(c *Config, a *App) {
+	var has string
+	switch {
+	case c.ClientOnly(""), a.Schedule.IsSet(), a.CopyEvery > 0: // the last two have warnings of their own
+		return
+	case len(a.FloatingIPs) > 0:
+		has = "floating_ip"
+	case len(a.Mounts) > 0:
+		has = "mount"
+	case len(a.Data) > 0:
+		has = "data"
+	case a.Compose != "":
+		has = "compose"
+	case a.Unit != "":
+		has = "unit"
+	default:
+		return
 	}
-	for _, k := range keys {
-		if slices.Contains(synonyms[k.name], name) {
-			return "did you mean " + k.name + "?"
-		}
-	}
-	return ""
+	w := d.warnf(d.entryAt[entryID{"apps", string(a.Name)}], "%s has %s, but no key nodes, so regent does not keep it on exactly one machine", a.Name, has)
+	w.Hint = "add nodes: all. If another file of the node has the list, check both with --merge"
 }
 
 // isOtherWord reports whether a short name is no typo of a similar key. Two edits turn almost any three letters into any others.

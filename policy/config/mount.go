@@ -47,6 +47,7 @@ func shortText(dst *string, what string) field {
 	read := f.read
 	f.read = func(d *decoder, v tree.Value, key string) {
 		d.checkLength(v, key)
+		warnAboutExpansion(d, &v)
 		read(d, v, key)
 	}
 	return f
@@ -60,12 +61,12 @@ func (d *decoder) checkLength(v tree.Value, key string) {
 
 func (m *Mount) keys() []key {
 	return []key{
-		{"device", shortText(&m.Device, "a device"), "The block device: a path, `UUID=…` or `LABEL=…`."},
-		{"path", shortText(&m.Path, "a directory"), "Where the disk is mounted. The node creates this directory if it is missing."},
-		{"type", shortText(&m.Type, "a file system"), "The file system. You need this key only if it is neither `ext4` nor `xfs`."},
-		{"options", shortText(&m.Options, "mount options"), "Options as for `mount -o`, such as `\"noatime,nodev\"`."},
-		{"timeout", duration(&m.Timeout, time.Millisecond), "The part of the `lease` that is reserved for the unmount. By default ext4 and XFS get none, and other types get `3s`."},
-		{"disposable", boolean(&m.Disposable).printIfUnset(func() bool { return !m.Disposable }, ""), "With `true`, the app starts on whichever disk it finds, as with backup disks that you swap. The disk gets no [stamp](data.md)."},
+		{"device", shortText(&m.Device, "a device"), "A path, `UUID=…` or `LABEL=…`."},
+		{"path", shortText(&m.Path, "a directory"), "Where the disk is mounted."},
+		{"type", shortText(&m.Type, "a file system"), "The file system, unless it is ext4 or XFS."},
+		{"options", shortText(&m.Options, "mount options"), "As for `mount -o`."},
+		{"timeout", autoDuration(&m.Timeout, time.Millisecond), "The part of the lease for the unmount. `auto` is none for ext4 and XFS, and otherwise 3 s."},
+		{"disposable", boolean(&m.Disposable).printIfUnset(func() bool { return !m.Disposable }, ""), "The app starts on whichever disk it finds."},
 	}
 }
 

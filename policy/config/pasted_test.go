@@ -25,7 +25,7 @@ func TestSmallMistakesAreNamed(t *testing.T) {
 		"apps: {a: {Virtual-IP: 10.0.0.9}}": "did you mean floating_ip?",
 		"apps: {a: {cmd: [x]}}":             "did you mean command?",
 		"apps: {a: {evn: {}}}":              "did you mean env?",
-		"apps: {a: {pid: 1}}":               "known keys",
+		"apps: {a: {pid: 1}}":               "to see all keys",
 
 		"//why\n{\n  \"lease\": \"5s\"\n}":                     "f:1:1: // begins no comment",
 		"{\"lease\": \"5s\" //why\n}":                          "f:1:16: // begins no comment",

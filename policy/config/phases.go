@@ -42,7 +42,7 @@ func (c *Config) appendIncludedPhases(phases []policy.Phase, a *App, name string
 }
 
 func startPhases(dst *[]policy.Phase) field {
-	return bind(dst, "list of `NAME` or `{NAME: ARGS}`", printPhases, (*decoder).phases)
+	return bind(dst, "list of phases", printPhases, (*decoder).phases)
 }
 
 func (d *decoder) phases(v tree.Value, _ string) []policy.Phase {

@@ -9,10 +9,6 @@ import (
 	"github.com/regent/regent/policy/config/tree"
 )
 
-// YAML returns c as one YAML file with all defaults. Two configurations give the same text if and
-// only if they mean the same. If a default depends on how a node is started, it is printed as a comment.
-func (c *Config) YAML() string { return document(printKeys(c.keys())) }
-
 // ToJSON converts the result of Config.YAML or SpecsYAML.
 func ToJSON(yaml string) (json.RawMessage, error) {
 	v, err := tree.ParseYAML("configuration", []byte(yaml))

@@ -24,7 +24,7 @@ func TestReferenceIsCurrent(t *testing.T) {
 		t.Fatal(err)
 	}
 	text := string(src)
-	for _, made := range [][2]string{{"keys", keysTable()}, {"app keys", appKeysTable()}} {
+	for _, made := range [][2]string{{"keys", keysTable()}, {"app keys", appKeysTable()}, {"checks", checksTable()}} {
 		name, table := made[0], made[1]
 		begin, end := "<!-- generated: "+name+" -->\n", "<!-- end: "+name+" -->\n"
 		before, rest, ok := strings.Cut(text, begin)
@@ -59,11 +59,8 @@ func flatten(prefix string, keys []key) (all []key) {
 
 // defaultOf returns the default value of a key as text.
 func defaultOf(k key) string {
-	text := k.print()
-	if comment, ok := strings.CutPrefix(text, "# "); ok {
-		return comment
-	}
-	if text == "" || text == "[]" {
+	text := k.defaultText()
+	if text == "" {
 		return ""
 	}
 	return code(text)
@@ -73,15 +70,41 @@ func defaultOf(k key) string {
 // under Erlang's rules.
 func table(prefix string, keys, withErlangRules []key) string {
 	var b strings.Builder
-	b.WriteString("| key | value | default | meaning | after a change |\n|---|---|---|---|---|\n")
+	b.WriteString("| key | value | default | meaning | restarts |\n|---|---|---|---|---|\n")
 	for i, k := range keys {
 		value := defaultOf(k)
 		if other := defaultOf(withErlangRules[i]); other != value {
 			value += "; `rules: erlang`: " + other
 		}
-		fmt.Fprintf(&b, "| `%s` | %s | %s | %s | %s |\n", k.name, k.allowed, value, k.meaning, afterChange(prefix, k.name))
+		b.WriteString(row(code(k.name), k.allowed, value, k.meaning, afterChange(prefix, k.name)))
 	}
 	return b.String()
+}
+
+func row(cells ...string) (text string) {
+	for _, cell := range cells {
+		if text += "|"; cell != "" {
+			text += " " + cell + " "
+		}
+	}
+	return text + "|\n"
+}
+
+// checksTable has the keys of health. The other checks have some of them, with the same meaning.
+func checksTable() string {
+	keys := appKeys()
+	var text strings.Builder
+	text.WriteString("| key | value | default | meaning |\n|---|---|---|---|\n")
+	for _, k := range findKey(keys, "health").keys {
+		value := defaultOf(k)
+		for _, check := range []string{"ready", "eligible"} {
+			if other := findKey(findKey(keys, check).keys, k.name); other != nil && defaultOf(*other) != defaultOf(k) {
+				value += "; " + code(check) + ": " + defaultOf(*other)
+			}
+		}
+		text.WriteString(row(code(k.name), k.allowed, value, k.meaning))
+	}
+	return text.String()
 }
 
 // step is what a running cluster needs to get the new value of a key.
@@ -97,15 +120,17 @@ const (
 	byPermit      step = "use `regent permit`"
 )
 
-// afterChange says what a user of "regent apply" gets. That command does the steps that restart nothing.
+// afterChange says what restarts for a user of "regent apply". That command does the steps that restart nothing.
 func afterChange(prefix, name string) string {
 	switch s := stepFor(prefix, name); {
-	case prefix != "" && name == "with": // package rollout stops and starts the group
-		return string(byAppRestart)
+	case s == byAppRestart, prefix != "" && name == "with": // package rollout stops and starts the group
+		return "app"
 	case prefix+name == "defaults":
-		return "as if you changed each app"
+		return "as in an app"
 	case s == byApply, s == byReload, s == byNothing:
-		return "nothing restarts"
+		return ""
+	case strings.HasPrefix(string(s), string(byNodeRestart)):
+		return "node"
 	default:
 		return string(s)
 	}
@@ -236,7 +261,11 @@ func commonFirst(keys []key, names ...string) []key {
 
 func appKeysTable() string {
 	keys := func(rules policy.Rules) []key {
-		return commonFirst(flatten("", new(newApp("", rules)).keys()), "nodes", "command", "unit", "compose", "schedule")
+		all := slices.DeleteFunc(flatten("", new(newApp("", rules)).keys()), func(k key) bool {
+			outer, _, nested := strings.Cut(k.name, ".")
+			return nested && slices.Contains(checkKeys, outer) // see checksTable
+		})
+		return commonFirst(all, "nodes", "command", "unit", "compose", "schedule")
 	}
 	return table("apps.APP.", keys(policy.RegentRules), keys(policy.ErlangRules))
 }

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"slices"
 	"time"
 
 	"github.com/regent/regent/policy"
@@ -24,10 +25,18 @@ func (a App) hasDefaultRestartLimit() bool {
 // mayBeUnhealthy includes each Compose project, because it may have healthchecks of its own.
 func (a App) mayBeUnhealthy() bool { return a.Checks.Health.IsSet() || a.Compose != "" }
 
+// restartIsAuto reports whether writing the app's limit of restarts would change its meaning.
+func (a App) restartIsAuto() bool {
+	return a.MovesIfUnhealthy() || a.Schedule.IsSet() && !a.RestartGiven
+}
+
 // restartLimit returns the field for restart. It prints no defaults where writing them would change their meaning.
 func restartLimit(a *App, keys []key) field {
 	for i, k := range keys {
 		keys[i].field = k.field.before(notePlace(a, "restart."+k.name))
+		if k.name != "when" {
+			keys[i].field = keys[i].orAuto(func(d *decoder) { d.resetRestart(a, k.name) })
+		}
 	}
 	f := inline(keys)
 	readMapping := f.read
@@ -37,19 +46,37 @@ func restartLimit(a *App, keys []key) field {
 			return
 		}
 		readMapping(d, v, what)
-		if pairs := entriesOf(v); len(pairs) != 1 || pairs[0].Key.Text != "when" {
+		setsLimit := func(p tree.Pair) bool { return p.Key.Text != "when" && !isAuto(p.Value) }
+		if pairs := entriesOf(v); len(pairs) == 0 || slices.ContainsFunc(pairs, setsLimit) {
 			a.RestartGiven = true
 			d.entryAt[entryID{"restart", string(a.Name)}] = v.At
 		}
 	}
 	printMapping := f.print
 	f.print = func() string {
-		if a.MovesIfUnhealthy() || a.Schedule.IsSet() && !a.RestartGiven {
+		if a.restartIsAuto() {
 			return a.printedWhen()
 		}
 		return printMapping()
 	}
 	return f
+}
+
+// resetRestart undoes one key of the limit. With the last one, the app has no limit of its own any more.
+func (d *decoder) resetRestart(a *App, name string) {
+	switch usual := newApp(a.Name, d.config.Rules).Restart; name {
+	case "max":
+		a.Restart.Max = usual.Max
+	case "within":
+		a.Restart.Within = usual.Within
+	case "backoff":
+		a.Restart.Backoff = usual.Backoff
+	}
+	delete(d.entryAt, entryID{"restart." + name, string(a.Name)})
+	if !d.hasKey(*a, "restart.max") && !d.hasKey(*a, "restart.within") && !d.hasKey(*a, "restart.backoff") {
+		a.RestartGiven = false
+		delete(d.entryAt, entryID{"restart", string(a.Name)})
+	}
 }
 
 // notePlace returns a function for field.before that remembers where an app's key stands.

@@ -42,7 +42,7 @@ func restartWhenField(a *App) field {
 		}
 	}
 	f.print = a.printedWhen
-	return f
+	return f.orAuto(zero(&a.when))
 }
 
 // printedWhen is empty for an app that overrides the on_crash_loop of a default, because one entry can't have both keys.

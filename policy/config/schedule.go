@@ -19,10 +19,10 @@ func schedule(a *App) field {
 	s := &a.Schedule
 	noteZone := func(d *decoder, v *tree.Value) { d.entryAt[entryID{"zone", string(a.Name)}] = v.At }
 	f := inline([]key{
-		{"cron", bind(&s.Cron, "five fields, or a name such as `\"@daily\"`", quoteIfSet, (*decoder).cron), "The app is a [job](jobs.md), which runs at these times. Short form: `schedule: \"30 2 * * *\"`."},
-		{"zone", bind(&s.Zone, "time zone", quoteIfSet, (*decoder).zone).before(noteZone), "The zone of these times, such as `Europe/Berlin`. By default it is UTC, not the zone of the machine."},
-		{"timeout", duration((*time.Duration)(&s.Timeout), time.Second), "A run that takes longer is stopped, and has failed. By default there is no limit."},
-		{"catch_up", duration((*time.Duration)(&s.CatchUp), time.Minute), "How late a run may start, as after an outage. The default is `1h`, and the least is `1m`."},
+		{"cron", bind(&s.Cron, "crontab times", quoteIfSet, (*decoder).cron), "The times of a [job](jobs.md). Short form: `schedule: \"30 2 * * *\"`."},
+		{"zone", bind(&s.Zone, "time zone", quoteIfSet, (*decoder).zone).before(noteZone), "Such as `Europe/Berlin`. The default is UTC."},
+		{"timeout", duration((*time.Duration)(&s.Timeout), time.Second), "A longer run is stopped, and has failed."},
+		{"catch_up", duration((*time.Duration)(&s.CatchUp), time.Minute), "How late a run may start. The default is `1h`."},
 	})
 	readMapping := f.read
 	f.read = func(d *decoder, v tree.Value, what string) {

@@ -33,11 +33,19 @@ func describeKeys(prefix string, keys []key) (all []Key) {
 	for _, k := range keys {
 		path := strings.TrimSuffix(prefix+k.name+"."+k.entry, ".")
 		if k.meaning != "" {
-			all = append(all, Key{path, plainText(k.allowed), strings.TrimSuffix(strings.TrimPrefix(k.print(), "# "), "[]"), plainText(k.meaning)})
+			all = append(all, Key{path, plainText(k.allowed), k.defaultText(), plainText(k.meaning)})
 		}
 		all = append(all, describeKeys(path+".", k.keys)...)
 	}
 	return all
+}
+
+// defaultText returns the value that means the same as leaving the key out, or "".
+func (f field) defaultText() string {
+	if f.takesAuto {
+		return auto
+	}
+	return strings.TrimSuffix(f.print(), "[]")
 }
 
 var markdownLink = regexp.MustCompile(`\[([^]]+)\]\([^)]+\)`)
@@ -126,6 +134,9 @@ func only(words ...any) schema { return schema{"enum": words} }
 func (f field) schema() schema {
 	one, orList := strings.CutSuffix(f.allowed, ", or a list")
 	switch {
+	case f.takesAuto:
+		f.takesAuto = false
+		return anyOf(f.schema(), only(auto))
 	case orList:
 		f.allowed = one
 		return anyOf(f.schema(), listOf(f.schema()))

@@ -142,7 +142,11 @@ func hosts(dst *map[string]string) field {
 	}
 	return entries(dst, "HOST", create, func(addr *string) field {
 		return bind(addr, "address", quoteIfSet, func(d *decoder, v tree.Value, _ string) string {
-			return d.host(v.At, inBrackets.ReplaceAllString(d.text(v, "an address"), "$1"))
+			address := d.host(v.At, inBrackets.ReplaceAllString(d.text(v, "an address"), "$1"))
+			if !hostAndPort.MatchString(address) { // PortMap refuses a port
+				d.warnAboutAddress(v.At, address)
+			}
+			return address
 		})
 	})
 }
@@ -152,7 +156,7 @@ var inBrackets = regexp.MustCompile(`^\[(.+)\]$`)
 // host checks that s can be a host name or an IP address.
 func (d *decoder) host(at Position, s string) string {
 	if _, err := node.Parse("x@" + s); err != nil && s != "" {
-		d.errorf(at, "invalid host %q", tree.Clip(s)).Hint = templateHint(s)
+		d.errorf(at, "invalid host %q", tree.Clip(s)).Hint = cmp.Or(templateHint(s), hostHint(s))
 	}
 	return s
 }
@@ -170,12 +174,12 @@ func hostPort(dst *string) field {
 		s := d.text(v, "HOST:PORT")
 		if m := hostAndPort.FindStringSubmatch(s); m != nil {
 			if port, _ := strconv.Atoi(m[3]); port <= maxPort {
-				d.host(v.At, cmp.Or(m[1], m[2]))
+				d.warnAboutAddress(v.At, d.host(v.At, cmp.Or(m[1], m[2])))
 				return s
 			}
 		}
 		if s != "" {
-			d.errorf(v.At, "expected HOST:PORT, found %q", tree.Clip(s))
+			d.errorf(v.At, "expected HOST:PORT, found %q", tree.Clip(s)).Hint = cmp.Or(templateHint(s), hostPortHint(s))
 		}
 		return ""
 	})
@@ -219,13 +223,12 @@ func environments(env map[string]map[string]string) field {
 
 // apps returns a field that only remembers its values. decoder.finish reads them, because the defaults
 // of an app depend on the key "rules", which a later file can set.
-func apps(dst *[]App) field {
+func apps() field {
 	f := appEntries(nil)
-	f.print = func() string {
-		return lines(*dst, func(a App) string { return line(string(a.Name), printKeys(a.keys())) })
-	}
+	f.print = func() string { return "" } // see Config.YAML
 	f.read = func(d *decoder, v tree.Value, _ string) {
 		d.apps = append(d.apps, v)
+		d.noteEmptyApps(v)
 		if len(v.Pairs)+len(v.Items) > 0 {
 			d.appRules = rulesOfSyntax(v)
 		}
@@ -240,7 +243,7 @@ func appEntries(dst *map[policy.App]App) field {
 	}
 	return entries(dst, "APP", create, func(a *App) field {
 		f := block(a.keys())
-		f.read = func(d *decoder, v tree.Value, _ string) { d.object(v, "the app", "", f.keys) }
+		f.read = func(d *decoder, v tree.Value, _ string) { d.object(v, inApp, "", f.keys) }
 		return f
 	})
 }
@@ -264,6 +267,7 @@ func command(dst *[]string) field {
 			for _, item := range v.Items[1:] {
 				args = append(args, d.textOrEmpty(asText(item), "a string of the command"))
 			}
+			d.warnAboutShellSyntax(args, v.Items)
 		}
 		return args
 	})
@@ -289,6 +293,7 @@ func variables(dst *map[string]string) field {
 
 func signal(dst *string) field {
 	f := oneOf(dst, "TERM", "INT", "QUIT", "HUP", "USR1", "USR2", "ABRT", "ALRM", "PIPE", "WINCH", "KILL")
+	f.allowed = "signal"
 	f.choices = append(f.choices, convert(f.choices, func(name string) string { return "SIG" + name })...)
 	return f.before(func(_ *decoder, v *tree.Value) { v.Text = strings.TrimPrefix(v.Text, "SIG") })
 }
@@ -317,5 +322,9 @@ func crashLoop(a *App) field {
 		}
 		return "# " + string(a.OnCrashLoop)
 	}
-	return f.before(func(*decoder, *tree.Value) { a.CrashLoopGiven = true })
+	f = f.before(func(*decoder, *tree.Value) { a.CrashLoopGiven = true })
+	return f.orAuto(func(d *decoder) {
+		a.CrashLoopGiven = false
+		a.OnCrashLoop = newApp(a.Name, d.config.Rules).OnCrashLoop
+	})
 }

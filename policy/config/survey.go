@@ -128,5 +128,5 @@ func IsSpecKey(key string) bool {
 // UnreleasedText says what happens to units that are no longer apps.
 func UnreleasedText(units ...string) string {
 	words := strings.ReplaceAll(strings.Join(units, " "), `\`, `\\`) // for a shell
-	return fmt.Sprintf("regent keeps %s stopped, so that a boot can't start a copy on each machine. To undo that, run there: regent release %s", strings.Join(units, " and "), words)
+	return fmt.Sprintf("regent keeps %s stopped, so that a boot can't start an instance on each machine. To undo that, run there: regent release %s", strings.Join(units, " and "), words)
 }

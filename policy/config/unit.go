@@ -1,6 +1,8 @@
 package config
 
 import (
+	"cmp"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -42,6 +44,7 @@ func (c *Config) WithOneshots(is func(App) bool) *Config {
 // stopTimeout returns the field for stop.timeout. It prints no default for a unit, because that would override the unit's own time.
 func stopTimeout(a *App) field {
 	f := duration(&a.Stop.Timeout, 0).before(func(*decoder, *tree.Value) { a.StopTimeoutGiven = true })
+	f = f.orAuto(func(*decoder) { a.Stop.Timeout, a.StopTimeoutGiven = DefaultStopTimeout, false })
 	return f.printIfUnset(func() bool { return a.HasOwnStopTime() }, "")
 }
 
@@ -56,13 +59,37 @@ func unit(dst *string) field {
 			return name
 		case name == "" || serviceName.MatchString(name):
 			return name
-		case !strings.Contains(name, ".") && serviceName.MatchString(name+".service"):
+		case !strings.Contains(name, ".") && name != "regent" && serviceName.MatchString(name+".service"):
 			d.errorf(v.At, "the unit %s has no suffix", name).Hint = "write " + name + ".service"
 		default:
-			d.expected(v, expected)
+			e := d.expected(v, expected)
+			e.Hint = cmp.Or(e.Hint, unitHint(name))
 		}
 		return ""
 	})
+}
+
+// unitHint names the service behind a path, a Quadlet of podman, or another type of unit.
+func unitHint(name string) string {
+	suffix := path.Ext(name)
+	stem := strings.TrimSuffix(path.Base(name), suffix)
+	if suffix == ".pod" {
+		stem += "-pod"
+	}
+	service := stem + ".service"
+	switch {
+	case suffix == ".mount", suffix == ".automount":
+		return "for a disk, write mount: {device: LABEL=data, path: /srv/data}"
+	case service == "regent.service" || !serviceName.MatchString(service):
+		return ""
+	case suffix == ".service", suffix == ".socket", suffix == ".path":
+		return "write " + service
+	case suffix == ".container", suffix == ".kube", suffix == ".pod":
+		return "name the service that podman makes of this Quadlet: write " + service
+	case suffix == ".timer":
+		return "give the app the key schedule for the times of the timer, and write " + service
+	}
+	return ""
 }
 
 // checkUnits refuses the keys that only systemd could apply to a unit.

@@ -98,8 +98,12 @@ func (f filter) copy(to, from reflect.Value, field string) {
 			to.SetMapIndex(key, clean)
 		}
 	case t.Kind() == reflect.Struct && t != reflect.TypeFor[time.Time]() && t != reflect.TypeFor[netip.Prefix]():
+		if t == reflect.TypeFor[config.App]() { // its unexported fields are times, such as that of the key freeze
+			to.Set(from)
+		}
 		for i := range t.NumField() {
 			if inner := t.Field(i); inner.IsExported() {
+				to.Field(i).SetZero()
 				f.copy(to.Field(i), from.Field(i), t.Name()+"."+inner.Name)
 			}
 		}

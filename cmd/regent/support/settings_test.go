@@ -84,6 +84,7 @@ distributed: [{app: web, nodes: [n@a, [n@b, n@c]]}, {app: db, nodes: [n@a, [n@b,
 apps:
   db: {command: [db], user: db, limits: {memory: 1GiB}, cleanup: [tidy], eligible: {http: "http://a:80"}}
   web: {unit: nginx.service, with: [db], floating_ip: 10.0.0.9/24, health: {tcp: ":80"}, stop: {timeout: 1m}}
+  cache: {command: [cache], nodes: [n@a], freeze: 5m}
 `
 	c, err := config.Load(func(string) ([]byte, error) { return []byte(file), nil }, "c.yaml")
 	if err != nil {

@@ -45,6 +45,8 @@ func TestWhatTheStatusSaysAboutCopies(t *testing.T) {
 		{"a slow move", func(web *App, b *Candidate) { web.CopyRound.ID, *b.LagMS = 1, 600e3 }, "", "a move waits for a copy"},
 		{"a pause", func(web *App, b *Candidate) { b.Copy.Pause, web.Candidates[2].Copy.Pause = 20e6, 85_400e3 }, "", "its last pause for a copy took 85ms"},
 		{"a new standby", func(_ *App, b *Candidate) { b.Standing, b.Copy.Made = StandingNoData, 0 }, trouble.FirstCopy, "next copy"},
+		{"a standby without an instant", func(_ *App, b *Candidate) { b.Copy.Untried = true }, trouble.FirstCopy, "40s old"},
+		{"an owner that has yet to stamp its database", func(web *App, _ *Candidate) { web.Candidates[0].Copy.Untried = true }, "", "40s old"},
 		{"a full new standby", func(_ *App, b *Candidate) { b.Standing, b.Copy.Failure = StandingNoData, appdata.Full }, trouble.StandbyFull, "Free some space"},
 		{"a newer node's failure", func(_ *App, b *Candidate) { b.Copy.Failure = "other" }, trouble.CopyFails, "the copies to b@h fail"},
 		{"a short wait for dpkg", func(_ *App, b *Candidate) { b.Copy.Packages = true }, trouble.CopyWaits, "to b@h wait, because dpkg"},

@@ -62,7 +62,7 @@ func (d *Document) copyTrouble(a *App, c Candidate) (t trouble.Trouble) {
 			t.Text += ": that copy waits for dpkg or rpm"
 		}
 		t.Advice = "regent makes that copy by itself. " + toWatch
-	case r.Untried && a.Node != "":
+	case r.Untried && a.Node != "" && c.Node != a.Node:
 		t.Kind, t.Text = trouble.FirstCopy, fmt.Sprintf("%s can't take over until it has an instant of the database", c.Node)
 		t.Advice = "regent makes that copy by itself. " + toWatch
 	case r.KeepsOldInstant(): // blurredCopies names the cause

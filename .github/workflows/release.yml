@@ -37,7 +37,7 @@ jobs:
         run: |
           # On the page of a release, a relative link would lead nowhere.
           awk -v heading="## ${TAG#v}" '/^## / { inside = ($0 == heading); next } inside' CHANGELOG.md |
-            sed -E "s,\]\(([^):#][^):]*)\),]($GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$TAG/\1),g" >bin/notes.md
+            sed -E "s,\]\(#,](CHANGELOG.md#,g; s,\]\(([^):]+)\),]($GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$TAG/\1),g" >bin/notes.md
           if [ ! -s bin/notes.md ]; then
             echo "CHANGELOG.md has no section \"## ${TAG#v}\"." >&2
             exit 1

@@ -27,11 +27,11 @@ func hostRows() []row {
 	cutOff := func(r *run, m *member) { r.must(r.net.isolate(m.host.i)) }
 	frozen := func(r *run, m *member) { r.must(m.host.freeze(true)) }
 	return []row{
-		{name: "cut", short: true, what: "the owner's host is cut off", do: func(r *run) { r.loses(false, cutOff, r.joined) }},
+		{name: "cut", short: true, what: "the owner's machine is cut off", do: func(r *run) { r.loses(false, cutOff, r.joined) }},
 		{name: "cut-leader", short: true, what: "the same, and it is the store's leader", do: func(r *run) { r.loses(true, cutOff, r.joined) }},
-		{name: "freeze", short: true, frozen: true, what: "the owner's host is frozen", do: func(r *run) { r.loses(false, frozen, r.thawed) }},
+		{name: "freeze", short: true, frozen: true, what: "the owner's machine is suspended", do: func(r *run) { r.loses(false, frozen, r.thawed) }},
 		{name: "freeze-leader", frozen: true, what: "the same, and it is the store's leader", do: func(r *run) { r.loses(true, frozen, r.thawed) }},
-		{name: "power", what: "the owner's host loses power", do: func(r *run) { r.loses(false, func(r *run, m *member) { r.powerOff(m) }, r.powered) }},
+		{name: "power", what: "the owner's machine loses power", do: func(r *run) { r.loses(false, func(r *run, m *member) { r.powerOff(m) }, r.powered) }},
 		{name: "power-leader", what: "the same, and it is the store's leader", do: func(r *run) { r.loses(true, func(r *run, m *member) { r.powerOff(m) }, r.powered) }},
 	}
 }

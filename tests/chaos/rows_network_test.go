@@ -24,7 +24,7 @@ func networkRows() []row {
 			r.heal()
 			r.rest()
 		}},
-		{name: "deaf", short: true, what: "nothing reaches the owner's host", do: func(r *run) {
+		{name: "deaf", short: true, what: "nothing reaches the owner's machine", do: func(r *run) {
 			r.strike(func(m *member) { r.must(r.net.cut(r.net.everybody(), []int{r.host()})) })
 			r.moves()
 			if !wait.Within(3*time.Second, func() bool { return r.current(r.old).End() != 0 }) { // the observer still reaches it
@@ -33,7 +33,7 @@ func networkRows() []row {
 			r.heal()
 			r.rest()
 		}},
-		{name: "mute", what: "nothing leaves the owner's host", do: func(r *run) {
+		{name: "mute", what: "nothing leaves the owner's machine", do: func(r *run) {
 			r.strike(func(m *member) { r.must(r.net.cut([]int{r.host()}, r.net.everybody())) })
 			r.moves()
 			r.heal()
@@ -49,7 +49,7 @@ func networkRows() []row {
 			r.rest()
 			r.kept()
 		}},
-		{name: "flap", what: "the owner's host is cut off eight times, for 0.7 s each", do: func(r *run) {
+		{name: "flap", what: "the owner's machine is cut off eight times, for 0.7 s each", do: func(r *run) {
 			before := len(r.rec.instances("one"))
 			r.strike(func(m *member) {
 				for range 8 {
@@ -78,7 +78,7 @@ func networkRows() []row {
 			r.heal()
 			r.rest()
 		}},
-		{name: "skew", what: "the owner's host is cut off; its lease is twice the others'", plan: plan{yaml: simply(ranked), lease: map[int]string{1: "6s"}}, do: func(r *run) {
+		{name: "skew", what: "the owner's machine is cut off; its lease is twice the others'", plan: plan{yaml: simply(ranked), lease: map[int]string{1: "6s"}}, do: func(r *run) {
 			r.strike(func(m *member) { r.must(r.net.isolate(m.host.i)) })
 			r.moves()
 			r.heal()

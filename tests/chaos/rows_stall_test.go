@@ -104,7 +104,7 @@ func failedStallRows() []row {
 				r.powerOff(m)
 			})
 		}},
-		{name: "stall-cut", what: "during a stall, the owner's host is cut off", plan: sharedDisk, do: func(r *run) {
+		{name: "stall-cut", what: "during a stall, the owner's machine is cut off", plan: sharedDisk, do: func(r *run) {
 			r.duringStall(func(owner *member) {
 				r.doom(owner)
 				r.must(r.net.isolate(owner.host.i))
@@ -117,7 +117,7 @@ func failedStallRows() []row {
 				send(syscall.SIGKILL, owner.pid())
 			})
 		}},
-		{name: "stall-power", what: "during a stall, the owner's host loses power", plan: sharedDisk, do: func(r *run) {
+		{name: "stall-power", what: "during a stall, the owner's machine loses power", plan: sharedDisk, do: func(r *run) {
 			r.duringStall(func(owner *member) {
 				r.doom(owner)
 				owner.away = true

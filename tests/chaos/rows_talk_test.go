@@ -23,7 +23,7 @@ import (
 // on it.
 func talkRows() []row {
 	return []row{
-		{name: "talk-cut", what: "the owner's host is cut off, during messaging", plan: rankedPlan, do: func(r *run) {
+		{name: "talk-cut", what: "the owner's machine is cut off, during messaging", plan: rankedPlan, do: func(r *run) {
 			talk := r.talk(1)
 			r.strike(func(m *member) { r.must(r.net.isolate(m.host.i)) })
 			r.moves()

@@ -20,7 +20,7 @@ const (
 func (a *Announce) keys() []key {
 	return []key{
 		{"command", command(&a.Command), "The owner runs it [to point the clients at itself](sites.md). Short form: `announce: [...]`."},
-		{"every", duration(&a.Every, announceEveryMin), "How often it runs again. The default is `1m`."},
+		{"every", duration(&a.Every, announceEveryMin).withDefault("1m"), "How often the command runs again."},
 	}
 }
 

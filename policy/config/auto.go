@@ -5,6 +5,7 @@ package config
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/regent/regent/policy/config/tree"
@@ -35,6 +36,10 @@ func (f field) orAuto(reset func(*decoder)) field {
 	f.read = func(d *decoder, v tree.Value, what string) {
 		if isAuto(v) {
 			reset(d)
+			return
+		}
+		if word := strings.ToLower(v.Text); word == auto || word == "default" {
+			d.expected(v, "a value for "+what).Hint = "for the default, write auto"
 			return
 		}
 		read(d, v, what)

@@ -31,7 +31,7 @@ const (
 // copyPause does not print the default, because nodes compare their keys with those of older versions.
 func copyPause(a *App) field {
 	f := duration(&a.copyPause, 0).before(func(*decoder, *tree.Value) { a.copyPauseGiven = true })
-	return f.printIfUnset(func() bool { return !a.copyPauseGiven }, "")
+	return f.printIfUnset(func() bool { return !a.copyPauseGiven }, "").withDefault(defaultCopyPause.String())
 }
 
 // CopyPause returns how long the app may stand still for one copy. With 0, regent takes no instants.

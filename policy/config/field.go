@@ -35,6 +35,7 @@ type field struct {
 	keys    []key  // the nested keys of the value, or of each entry
 
 	choices   []string // all possible values, for the schema; nil: there are others
+	usual     string   // the default, if print leaves it out
 	takesAuto bool     // see orAuto
 }
 
@@ -51,6 +52,12 @@ func (f field) before(prepare func(*decoder, *tree.Value)) field {
 // at returns a field that also stores the position of its value, for errors that are found later.
 func (f field) at(dst *Position) field {
 	return f.before(func(_ *decoder, v *tree.Value) { *dst = v.At })
+}
+
+// withDefault returns a field that names its default in the manual, although it prints none.
+func (f field) withDefault(value string) field {
+	f.usual = value
+	return f
 }
 
 // printIfUnset returns a field that prints another text while its variable is not set.

@@ -61,19 +61,19 @@ func (c *Config) keys() []key {
 			{"mandatory", nodeList(&c.Sync.Mandatory, &c.at.mandatory),
 				"A starting node exits if one of these is missing."},
 			{"optional", nodeList(&c.Sync.Optional, &c.at.optional),
-				"It waits for these too, but continues without them."},
+				"A starting node waits for these, then continues."},
 			{"timeout", timeout(&c.Sync.Timeout, time.Millisecond),
-				"How long a starting node waits. By default it does not wait."},
+				"How long a starting node waits, if at all."},
 		}), ""},
 		{"distributed", distributed(&c.Specs).at(&c.at.distributed),
 			"Erlang's place for `nodes` and `failover_timeout`."},
 		{"permissions", permissions(&c.Permissions),
-			"Whether this node may run the app. By default it may."},
+			"With `false`, this node doesn't run the app."},
 		{"net_ticktime", seconds(&c.NetTicktime),
 			"For [messages](embed.md#how-do-nodes-send-messages): a node disconnects after this much silence."},
 		{"nats", externalNATS(c), ""},
 		{"hosts", hosts(&c.Hosts),
-			"The address of a machine that DNS doesn't know. If a voter's address changes, restart the nodes."},
+			"A machine's address. If a voter's changes, restart the nodes."},
 		{"ports", inline(c.portKeys()), ""},
 		{"addresses", addresses(&c.Addresses), ""},
 		{"lease", durationByStore(&c.Lease, c.defaultLease(false), c.defaultLease(true)).at(&c.at.lease),
@@ -120,7 +120,7 @@ type Ports struct{ Client, Cluster int }
 func (c *Config) portKeys() []key {
 	return []key{
 		{"client", integer(&c.Ports.Client, 1, maxPort).at(&c.at.clientPort), "A voter's [port](#ports) for nodes, commands and apps."},
-		{"cluster", integer(&c.Ports.Cluster, 1, maxPort).at(&c.at.clusterPort), "Its port for other voters."},
+		{"cluster", integer(&c.Ports.Cluster, 1, maxPort).at(&c.at.clusterPort), "A voter's port for other voters."},
 	}
 }
 
@@ -132,8 +132,8 @@ type Address struct {
 
 func (a *Address) keys() []key {
 	return []key{
-		{"client", hostPort(&a.Client), "Overrides `hosts` and `ports.client` for one node."},
-		{"cluster", hostPort(&a.Cluster), "The same for `ports.cluster`."},
+		{"client", hostPort(&a.Client), "Overrides `hosts` and `ports.client`."},
+		{"cluster", hostPort(&a.Cluster), "Overrides `hosts` and `ports.cluster`."},
 	}
 }
 
@@ -144,7 +144,7 @@ func (n *NATS) keys() []key {
 		{"nkey", absolutePath(&n.NKey), "A seed file, instead of `creds`."},
 		{"tlsca", absolutePath(&n.CA), "The CA of the servers."},
 		{"tlscert", absolutePath(&n.Cert), "The client certificate."},
-		{"tlskey", absolutePath(&n.Key), "Its key."},
+		{"tlskey", absolutePath(&n.Key), "The certificate's key."},
 		{"tlsfirst", boolean(&n.TLSFirst), "Whether the servers have `handshake_first`."},
 		{"js_domain", text(&n.Domain, "a JetStream domain"), "The JetStream domain."},
 		{"inbox_prefix", text(&n.InboxPrefix, "a subject"), "Replaces `_INBOX`."},
@@ -253,21 +253,21 @@ func (a *App) keys() []key {
 		{"copy_every", duration(&a.CopyEvery, copyEveryMin), "How often regent [copies `data` to the standbys](data.md#how-do-i-keep-copies-on-the-standbys). The minimum is `5s`."},
 		{"copy_bandwidth", bandwidth(&a.CopyBandwidth), "The limit for all standbys together, such as `10MB/s` or `80Mbit/s`."},
 		{"copy_except", patterns(&a.CopyExcept), "Paths that regent neither copies nor deletes, as in a `.gitignore`. `/cache/*` copies that directory empty."},
-		{"copy_pause", copyPause(a), "The longest [pause for an instant](data.md#does-a-copy-pause-my-app), up to a quarter of `copy_every`. With `0s`, regent takes no instants."},
+		{"copy_pause", copyPause(a), "The longest [pause for an instant](data.md#does-a-copy-pause-my-app). With `0s`, regent takes no instants."},
 		{"database_copies", oneOf(&a.DatabaseCopies, DatabaseCopiesWait, DatabaseCopiesUse).orAuto(zero(&a.DatabaseCopies)), "A [database](data.md#can-i-copy-a-database) fails over only to an instant (`auto`), to any copy (`use`), or waits for its owner (`wait`)."},
 		{"max_lag", maxLag(a), "A copy is too old after this time. `auto` is 15 minutes, or three times `copy_every` if that is longer."},
 		{"disposable", storages(&a.Disposable), "Compose volumes and bind mounts that a move may lose."},
 		{"env", variables(&a.Env), "Environment variables."},
-		{"dir", text(&a.Dir, "a directory").before(warnAboutExpansion), "The working directory. By default it is the node's."},
+		{"dir", text(&a.Dir, "a directory").before(warnAboutExpansion), "The working directory."},
 		{"user", text(&a.User, "a user").before(warnAboutUser), "Runs the command as [another user](#another-user)."},
 		{"group", text(&a.Group, "a group").before(warnAboutExpansion), "By default, the group of `user`."},
 		{"limits", block([]key{
 			{"memory", byteCount(&a.Limits.Memory, 8<<20), "A command is killed if it needs more [memory](apps.md#how-do-i-limit-an-app), such as `512M`."},
 			{"cpu", processors(&a.Limits.CPU), "A command's processors, such as `0.5`."},
-			{"files", optionalInteger(&a.Limits.Files, 16, 1<<30), "The open files of each of its processes."},
-			{"tasks", optionalInteger(&a.Limits.Tasks, 1, 1<<22), "Its processes and threads."},
+			{"files", optionalInteger(&a.Limits.Files, 16, 1<<30), "Open files for each process."},
+			{"tasks", optionalInteger(&a.Limits.Tasks, 1, 1<<22), "A command's processes and threads."},
 		}), ""},
-		{"nats", negatedBoolean(&a.NoLogin), "Whether the app gets a [NATS login](apps.md#where-does-my-app-keep-its-state). By default it does."},
+		{"nats", negatedBoolean(&a.NoLogin).withDefault("true"), "With `false`, the app gets no [NATS login](apps.md#where-does-my-app-keep-its-state)."},
 		{"args", bind(&a.Args, "anything", plain, (*decoder).arguments), "The app gets this as JSON, in `REGENT_ARGS`."},
 		{"type", oneOf(&a.Type, policy.Permanent, policy.Transient, policy.Temporary).before(notePlace(a, "type")),
 			"As in Erlang, the node exits if a `permanent` app ends or a `transient` app crashes. `on_crash_loop` overrides that."},
@@ -277,13 +277,13 @@ func (a *App) keys() []key {
 		{"eligible", appCheck(&a.Checks.Eligible, false, retries(&a.Checks.Eligible)), "A node that fails this [check](#checks) does not run the app."},
 		{"stop", inline([]key{
 			{"signal", signal(&a.Stop.Signal), "Asks a command to stop."},
-			{"timeout", stopTimeout(a), "Then the node kills the app. `auto` is 10 s, or a unit's `TimeoutStopSec`."},
+			{"timeout", stopTimeout(a), "The time until the node kills a stopping app. `auto` is 10 s, or a unit's `TimeoutStopSec`."},
 		}), ""},
-		{"freeze", freeze(a), "How long an [outage the app survives](guarantee.md#which-outage-does-an-app-survive). `auto` is up to 60 s, unless a successor may run. A time holds even then."},
+		{"freeze", freeze(a), "The longest [outage that the app survives](guarantee.md#which-outage-does-an-app-survive). `auto` is 60 s at most. `60s` also keeps it frozen beside a successor."},
 		{"cleanup", cleanup(&a.Cleanup), ""},
 		{"restart", restartLimit(a, []key{
 			{"when", restartWhenField(a), "[When the app starts again](apps.md#how-do-i-get-restartalways). `auto` is after a crash, as with `on-failure`. `unless-stopped` means `always`. Short form: `restart: always`."},
-			{"max", integer(&a.Restart.Max, 0, 1_000_000), "How often a crashed app restarts in place. `auto` is 3, but fewer if it is unhealthy, and 0 for a job."},
+			{"max", integer(&a.Restart.Max, 0, 1_000_000), "How often a crashed app restarts in place. `auto` is 3, or 0 for a job. An unhealthy app then moves sooner."},
 			{"within", duration(&a.Restart.Within, time.Millisecond), "The working time in which restarts count. `auto` is 5 s."},
 			{"backoff", duration(&a.Restart.Backoff, 0), "The first wait, which then doubles. `auto` is 200 ms."},
 		}), ""},
@@ -303,9 +303,9 @@ func (a *App) specKeys() []key {
 	return []key{
 		{"nodes", a.entry.nodesField(),
 			"Where the app [may run](#which-nodes-are-all), best first. **Without it, each node that starts the app runs an instance.**"},
-		{"failover_timeout", a.entry.timeoutField(), "How long the app waits for a dead node. By default it moves at once, unless [it would lose data](data.md#when-does-the-app-start-on-a-copy)."},
+		{"failover_timeout", a.entry.timeoutField().withDefault("0s"), "How long the app waits for a dead node. It waits longer if [it would lose data](data.md#when-does-the-app-start-on-a-copy)."},
 		{"takeover", takeoverMode(a),
-			"With `exclusive`, the app moves back when a better node returns."},
+			"With `never`, the app doesn't move back to a better node."},
 		{"failback", failback(&a.Failback), ""},
 		{"on_crash_loop", crashLoop(a),
 			"[What follows the last restart](apps.md#what-happens-when-an-app-crashes). `auto` is `next_node`, unless `type` or `rules` differ. `end_node` can cost the quorum."},
@@ -339,8 +339,8 @@ type Stop struct {
 func (c *Cleanup) keys() []key {
 	return []key{
 		{"command", command(&c.Command), "[Runs after each end](apps.md#how-do-i-remove-what-an-app-leaves-behind) of the app. Short form: `cleanup: [...]`."},
-		{"timeout", duration(&c.Timeout, time.Millisecond), "Allow 300 ms more than the command needs. It is a part of the lease."},
-		{"on_failure", either(&c.Blocks, "block", "continue"), "With `block`, no node starts the app until `regent reset`."},
+		{"timeout", duration(&c.Timeout, time.Millisecond), "A part of the lease. Allow 300 ms more than the command needs."},
+		{"on_failure", either(&c.Blocks, "block", "continue"), "With `block`, a failed cleanup stops the app everywhere until `regent reset`."},
 	}
 }
 

@@ -125,6 +125,7 @@ func TestMistakesInApps(t *testing.T) {
 		{webWith("User: www"), "error", "did you mean user?"},
 		{"defaults: {comand: [x]}", "error", "did you mean command? That key belongs to one app"},
 		{"defaults: {volumes: [x]}", "error", "and not under defaults"},
+		{"servers: a, b, c", "error", "a list needs brackets"},
 		{webWith("frobnicate: 1"), "error", "man regent.yaml"},
 	} {
 		wantOutcome(t, tt.text, tt.kind, tt.want)
@@ -176,10 +177,10 @@ func TestWhatAHintSuggestsIsAccepted(t *testing.T) {
 		{inWeb, "logs: 1M", "logs: {size: 10M, files: 5}"},
 		{webWith("command: [x], %"), "limits: 1G", "limits: {memory: 512M}"},
 		{webWith("command: [x], %"), "type: notify", "ready: notify"},
-		{webWith("unit: a.service, after: %"), "db", "[db]"},
+		{webWith("unit: a.service, freeze: %"), "default", "auto"},
+		{machinesABC + "defaults: {nodes: %}\napps: {web: {unit: a.service}}", "ALL", "all"},
 		{webWith("unit: a.service, health: {tcp: %}"), "80", `"localhost:80"`},
 		{webWith("unit: a.service, health: {tcp: %}"), "'fd00::1:80'", `"[fd00::1]:8080"`},
-		{"servers: %", "a, b, c", "[a, b, c]"},
 		{"hosts: {a: %}", "10.0.0.1/24", "10.0.0.1"},
 		{"%", "hosts: [a, b]", "hosts: {a: 10.0.0.1, b: 10.0.0.2, c: 10.0.0.3}"},
 		{"%", "ports: 4222", "ports: {client: 4222, cluster: 6222}"},

@@ -81,13 +81,8 @@ func table(prefix string, keys, withErlangRules []key) string {
 	return b.String()
 }
 
-func row(cells ...string) (text string) {
-	for _, cell := range cells {
-		if text += "|"; cell != "" {
-			text += " " + cell + " "
-		}
-	}
-	return text + "|\n"
+func row(cells ...string) string {
+	return "| " + strings.Join(cells, " | ") + " |\n"
 }
 
 // checksTable has the keys of health. The other checks have some of them, with the same meaning.

@@ -20,9 +20,9 @@ func schedule(a *App) field {
 	noteZone := func(d *decoder, v *tree.Value) { d.entryAt[entryID{"zone", string(a.Name)}] = v.At }
 	f := inline([]key{
 		{"cron", bind(&s.Cron, "crontab times", quoteIfSet, (*decoder).cron), "The times of a [job](jobs.md). Short form: `schedule: \"30 2 * * *\"`."},
-		{"zone", bind(&s.Zone, "time zone", quoteIfSet, (*decoder).zone).before(noteZone), "Such as `Europe/Berlin`. The default is UTC."},
+		{"zone", bind(&s.Zone, "time zone", quoteIfSet, (*decoder).zone).before(noteZone).withDefault("UTC"), "A zone such as `Europe/Berlin`."},
 		{"timeout", duration((*time.Duration)(&s.Timeout), time.Second), "A longer run is stopped, and has failed."},
-		{"catch_up", duration((*time.Duration)(&s.CatchUp), time.Minute), "How late a run may start. The default is `1h`."},
+		{"catch_up", duration((*time.Duration)(&s.CatchUp), time.Minute).withDefault("1h"), "How late a run may start."},
 	})
 	readMapping := f.read
 	f.read = func(d *decoder, v tree.Value, what string) {

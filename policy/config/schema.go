@@ -3,6 +3,7 @@ package config
 // This file describes the tables of keys.go to editors and to man.
 
 import (
+	"cmp"
 	"encoding/json"
 	"regexp"
 	"slices"
@@ -45,7 +46,7 @@ func (f field) defaultText() string {
 	if f.takesAuto {
 		return auto
 	}
-	return strings.TrimSuffix(f.print(), "[]")
+	return cmp.Or(f.usual, strings.TrimSuffix(f.print(), "[]"))
 }
 
 var markdownLink = regexp.MustCompile(`\[([^]]+)\]\([^)]+\)`)

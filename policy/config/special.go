@@ -88,6 +88,10 @@ func (d *decoder) nodeGroups(v tree.Value, _ string) (groups [][]node.Name) {
 	if v.IsText() && v.Text == "all" {
 		return d.allNodes(v)
 	}
+	if word := strings.ToLower(strings.TrimRight(v.Text, ".,;")); word == "all" || word == "any" || word == "*" {
+		d.expected(v, "a list of nodes").Hint = "for each machine of the file, write all"
+		return nil
+	}
 	before := len(d.errors)
 	if v.IsList() && len(v.Items) == 0 {
 		d.errorf(v.At, "the list of nodes is empty: the app could run nowhere")

@@ -5,7 +5,6 @@ package config
 import (
 	"fmt"
 	"net/netip"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -57,17 +56,12 @@ func mappingHint(v tree.Value, what string) string {
 	return ""
 }
 
-var listOfNames = regexp.MustCompile(`^[\w@.-]+([, ]+[\w@.-]+)*$`)
-
-// listHint is for names without brackets.
+// listHint suggests no list, because the names in it may be wrong too.
 func listHint(v tree.Value) string {
-	switch {
-	case !v.IsText() || v.Erlang || len(v.Text) > 200 || !listOfNames.MatchString(v.Text):
+	if !v.IsText() || v.Erlang {
 		return ""
-	case strings.EqualFold(v.Text, "all") || v.Text == "any":
-		return "list the names in brackets. Only the key nodes takes the word all"
 	}
-	return "write [" + strings.Join(strings.Fields(strings.ReplaceAll(v.Text, ",", " ")), ", ") + "]"
+	return "a list needs brackets, also for one name"
 }
 
 // wordHint is for a key with few choices.

@@ -91,13 +91,14 @@ func checksTable() string {
 	var text strings.Builder
 	text.WriteString("| key | value | default | meaning |\n|---|---|---|---|\n")
 	for _, k := range findKey(keys, "health").keys {
-		value := defaultOf(k)
+		var value strings.Builder
+		value.WriteString(defaultOf(k))
 		for _, check := range []string{"ready", "eligible"} {
 			if other := findKey(findKey(keys, check).keys, k.name); other != nil && defaultOf(*other) != defaultOf(k) {
-				value += "; " + code(check) + ": " + defaultOf(*other)
+				value.WriteString("; " + code(check) + ": " + defaultOf(*other))
 			}
 		}
-		text.WriteString(row(code(k.name), k.allowed, value, k.meaning))
+		text.WriteString(row(code(k.name), k.allowed, value.String(), k.meaning))
 	}
 	return text.String()
 }

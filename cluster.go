@@ -1,5 +1,5 @@
-// Package regent runs each of your functions in exactly one of several copies of your program. If that copy dies, another
-// takes over. The copies need no database and no file: they form a cluster among themselves.
+// Package regent runs each of your functions in exactly one of several processes of your program, the peers. If that peer dies, another
+// takes over. The peers need no database and no file: they form a cluster among themselves.
 //
 //	c := regent.Cluster{Self: "a", Peers: []string{"a", "b", "c"}, Cookie: secret, Dir: dir}
 //	c.Go("billing", func(ctx context.Context, s regent.Start) error { … })
@@ -33,13 +33,13 @@ import (
 type Cluster struct {
 	// Self is this program's entry in Peers.
 	Self string
-	// Peers has the host names or IP addresses of all copies of the program: one, or at least three. A function runs on
+	// Peers has the host names or IP addresses of all machines that run the program: one, or at least three. A function runs on
 	// the first peer that is up. A peer may have a port, as in "10.0.0.1:5001" or "[::1]:5001"; the default is 4222.
 	// Each peer also listens on its port plus 2000.
 	Peers []string
 	// Cookie is the secret that all peers share: 64 random hexadecimal digits, as from "openssl rand -hex 32".
 	Cookie string
-	// Dir keeps this peer's copy of the cluster's records. It must outlive the program. Default: below ~/.local/state/regent.
+	// Dir keeps this peer's replica of the cluster's records. It must outlive the program. Default: below ~/.local/state/regent.
 	Dir string
 
 	// Lease is how long the other peers wait before they take the functions of a lost peer. It must be

@@ -164,11 +164,11 @@ func (p *planner) describeStart(group []policy.App) {
 	p.effect("start %s on %s", join(group), cmp.Or(status.Join(p.best(group[0]), " or "), join(hosts)))
 	for _, app := range group {
 		if serving := p.serving(app); serving != nil && !slices.Contains(serving, hosts[0]) {
-			data := "regent copies no data"
-			if p.isCopied(app) {
-				data = "the first node that has files gives them to all others"
+			text := "%s changes its machine, and regent copies no data. To keep it on %s, put that node first in its list"
+			if p.isCopied(app) { // a freshly installed package runs too, so a running unit says little about its data
+				text = "%s changes its machine, and the first node that has files gives them to all others. Only if %s has the right files, put that node first in its list"
 			}
-			p.note("%s changes its machine, and %s. To keep it on %s, put that node first in its list", app, data, serving[0])
+			p.note(text, app, serving[0])
 		}
 	}
 }

@@ -97,7 +97,7 @@ func TestDataWithTheNameOfItsHostDoesNotMoveInSilence(t *testing.T) {
 		s.does("takeover web --to n2@h", 0, words)
 		s.does("status --check", 1, words)
 		s.does("drain n2@h", 0, words)
-		s.does("undrain n2@h", 0)
+		s.does("undrain n2@h", 0, words)
 
 		if err := os.RemoveAll(dir); err != nil {
 			s.t.Fatal(err)

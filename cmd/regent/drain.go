@@ -178,6 +178,7 @@ minute, the exit code is 1.`,
 		PreRunE: readNode(&r),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return t.runWithStatus(func(ctx context.Context, c *client, doc *status.Document) error {
+				c.warnBeforeUndrain(doc, r.Node)
 				if _, err := c.order(ctx, doc, r); err != nil {
 					return err
 				}

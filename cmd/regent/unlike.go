@@ -65,9 +65,23 @@ func (c *client) withFreshGroup(ctx context.Context, doc *status.Document, app p
 func (c *client) warnIfUnlike(doc *status.Document, app policy.App, n node.Name) {
 	if a := doc.FindApp(app); a != nil {
 		c.warnOnce(doc.UnlikeLinesOfGroup(a, n))
-		c.warnOnce(doc.RemarkLines(func(_ status.Node, r status.Remark) bool {
-			return r.Kind == status.RemarkStorage && (r.App == app || slices.Contains(a.Together, r.App))
-		}))
+		c.warnOnce(storageLines(doc, a))
+	}
+}
+
+// storageLines names the data that the app's group would not find on another machine.
+func storageLines(doc *status.Document, a *status.App) []string {
+	return doc.RemarkLines(func(_ status.Node, r status.Remark) bool {
+		return r.Kind == status.RemarkStorage && (r.App == a.Name || slices.Contains(a.Together, r.App))
+	})
+}
+
+// warnBeforeUndrain names the data that the apps would not find if they moved back to node n.
+func (c *client) warnBeforeUndrain(doc *status.Document, n node.Name) {
+	for i := range doc.Apps {
+		if a := &doc.Apps[i]; a.Node != n && slices.Contains(slices.Concat(a.Nodes...), n) {
+			c.warnOnce(storageLines(doc, a))
+		}
 	}
 }
 

@@ -49,6 +49,8 @@ func TestMistakesInHostNames(t *testing.T) {
 		"servers: [a, b, c]\napps: {web: {nodes: [a, d]}}":                 "no node on the host d",
 		"servers: [x@a, y@b, c]":                                           "its other nodes have different names",
 		"servers: [a, b, c.example.org]":                                   "regent@c.example.org is a long name",
+		"servers: ['10.0.0.1:4222']":                                       "has a port",
+		"servers: ['a:4222']":                                              "has a port",
 		"servers: [all]":                                                   "all can't be part of a list",
 		"addresses: {a: {client: 'a:1'}, regent@a: {client: 'a:2'}}":       "entries for both a and regent@a",
 		"servers: [a, b, c]\ncookies: {far: {file: /c, server: far:4222}}": "such as regent@far",

@@ -11,7 +11,8 @@ func TestAnAppInGoCannotAskForAPause(t *testing.T) {
 	for keys, want := range map[string]string{
 		"":                 "",
 		", copy_pause: 0s": "",
-		", copy_pause: 1s": "app db is written in Go, so it can't be paused. Remove its key copy_pause",
+		", copy_pause: 1s": "", // the default
+		", copy_pause: 2s": "app db is written in Go, so it can't be paused. Remove its key copy_pause",
 	} {
 		text := "apps: {db: {nodes: [n@a, n@b], data: /srv/db, copy_every: 1m" + keys + "}}"
 		c, err := config.Load(func(string) ([]byte, error) { return []byte(text), nil }, "c.yaml")

@@ -31,11 +31,22 @@ Without the key user, a command runs as the node's user, normally root: db
 }
 
 func TestApplyBlamesAnOlderNodeOnlyForACorrectFile(t *testing.T) {
-	refusal := []string{`f.yaml:1:11: invalid node name "a": no host part, expected name@host`}
-	for file, older := range map[string]bool{"servers: [a, b, c]": true, "servers: [a, a]": false} {
-		k := courier{name: "f.yaml", file: []byte(file)}
-		if hint := k.hintForErrors(refusal); strings.Contains(hint, "older regent") != older {
-			t.Errorf("%s: %s", file, hint)
+	const (
+		noHost    = `f.yaml:1:11: invalid node name "a": no host part, expected name@host`
+		noProject = "f.yaml:1:8: a has the key disposable, but it is no Compose project"
+	)
+	for _, c := range []struct {
+		file, refusal string
+		older         bool
+	}{
+		{"servers: [a, b, c]", noHost, true},
+		{"servers: [a, a]", noHost, false},
+		{"apps: {a: {unit: a.service, disposable: /srv/a}}", noProject, true},
+		{"apps: {a: {command: [a], disposable: /srv/a}}", noProject, false},
+	} {
+		k := courier{name: "f.yaml", file: []byte(c.file)}
+		if hint := k.hintForErrors([]string{c.refusal}); strings.Contains(hint, "older regent") != c.older {
+			t.Errorf("%s: %s", c.file, hint)
 		}
 	}
 }

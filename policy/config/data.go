@@ -81,8 +81,12 @@ func (d *decoder) checkData(c *Config) {
 	mounted := c.mountPoints()
 	for i, a := range c.Apps {
 		at := d.entryAt[entryID{"apps", string(a.Name)}]
-		if len(a.Disposable) > 0 && a.Compose == "" {
-			d.errorf(at, "%s has the key disposable, but it is no Compose project", a.Name).Hint = "remove the key. For a disk, write disposable: true inside mount"
+		if len(a.Disposable) > 0 && a.Compose == "" && a.Unit == "" {
+			d.errorf(at, "%s has the key disposable, but it is no Compose project and no unit", a.Name).Hint = "remove the key. For a disk, write disposable: true inside mount"
+		}
+		if j := slices.IndexFunc(a.Disposable, Storage.IsVolume); j >= 0 && a.Unit != "" && a.Compose == "" {
+			e := d.errorf(at, "%q in disposable of %s is not an absolute path", a.Disposable[j], a.Name)
+			e.Hint = "name the directory that may be lost, such as /var/lib/redis"
 		}
 		switch _, distributed := c.Spec(a.Name); {
 		case len(a.Data) == 0 && a.MaxLag != 0:

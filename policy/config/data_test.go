@@ -13,6 +13,7 @@ func TestFormsOfData(t *testing.T) {
 		"apps: {a: {command: [x], data: [/srv/b, '/srv/a b', /srv/b], max_lag: 1h}}": "[/srv/a b /srv/b] 1h0m0s [] []",
 		"apps: {a: {compose: /c.yaml, data: [db, /srv/a], disposable: cache}}":       "[/srv/a db] 15m0s [cache] []",
 		"apps: {a: {compose: /c.yaml, disposable: 'db:/my data'}}":                   "[] 0s [db:/my data] []",
+		"apps: {a: {unit: a.service, disposable: /var/lib/a/}}":                      "[] 0s [/var/lib/a] []",
 		"apps: {a: {mount: {device: /dev/b, path: /a, disposable: true}}}":           "[] 0s [] [{/dev/b /a   0s true}]",
 		`[{regent, [{apps, [{a, [{command, ["x"]}, {data, "/srv/a"}]}]}]}].`:         "[/srv/a] 15m0s [] []",
 	} {
@@ -37,6 +38,7 @@ func TestBadDataIsRefused(t *testing.T) {
 		"data: /other/a":                      "on a mount of other",
 		"max_lag: 1m":                         "has max_lag, but no data",
 		"data: /a, max_lag: 1s":               "5s",
+		"unit: a.service, disposable: cache":  "is not an absolute path",
 		"disposable: /a":                      "no Compose project",
 		"data: /" + strings.Repeat("a", 2000): "at most 1024",
 		"data: [" + strings.Repeat("/a, ", 100) + "/b]": "at most 64",

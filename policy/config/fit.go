@@ -21,7 +21,7 @@ var ownKeys = map[string]string{
 	"mount":                 "a disk moves with one app",
 	"volume_dir":            "the volumes of the projects would mix",
 	"data":                  "data belongs to one app",
-	"disposable":            "it names the volumes of one project",
+	"disposable":            "it names the directories or volumes of one app",
 	"cleanup":               "it removes what one app leaves behind, while the others still run",
 	"with":                  "it would put all apps into one group",
 	"after":                 "the apps that it names would wait for themselves",

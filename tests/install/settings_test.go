@@ -62,17 +62,16 @@ func (c *cluster) renew(t *testing.T, number int, machines ...*machine) {
 	}
 }
 
-// otherTroubles prints what fails the check, between < and >. It leaves out the state of databases that have no key data.
-const otherTroubles = `echo "<$(sudo regent status --check 2>&1 | grep -v -e ^notice: -e 'its state in .* would stay behind' -e 'the cluster is degraded$')>"`
-
 // TestSettingsOfDebianServices installs six services on each machine separately. One change is forgotten on a standby, and only that fails the check.
 func TestSettingsOfDebianServices(t *testing.T) {
 	rig.Slow(t)
 	t.Parallel()
 	others := []string{"postgresql@15-main", "mariadb", "redis-server", "postfix@-", "smbd"}
+	// No state moves here, because only the settings matter.
+	const state = "[/var/lib/postgresql, /var/lib/mysql, /var/lib/redis]"
 	apps := []string{"{unit: nginx.service}"}
 	for i, unit := range others {
-		apps = append(apps, fmt.Sprintf("app%d: {unit: %s.service, nodes: all, nats: false}", i, unit))
+		apps = append(apps, fmt.Sprintf("app%d: {unit: %s.service, disposable: %s, nodes: all, nats: false}", i, unit, state))
 	}
 	c := bootCluster(t, "nginx")
 	c.installAnew(t)
@@ -82,10 +81,7 @@ func TestSettingsOfDebianServices(t *testing.T) {
 	for i := range others {
 		c.b.run(t, fmt.Sprintf("sudo regent start app%d", i))
 	}
-	for _, dir := range []string{"/var/lib/postgresql/15/main", "/var/lib/mysql", "/var/lib/redis"} {
-		c.a.awaits(t, checkSays, "its state in "+dir+" would stay behind")
-	}
-	c.a.awaits(t, otherTroubles, "<>")
+	c.a.awaits(t, checkSays, "all is well")
 	c.a.awaits(t, "sudo regent why app3", "the file /etc/postfix/main.cf")
 	t.Log(c.a.run(t, "sudo regent status"))
 
@@ -100,7 +96,7 @@ func TestSettingsOfDebianServices(t *testing.T) {
 	c.renew(t, 2, c.a, c.c)
 	const differs = "the file " + certificate + " on regent@b differs"
 	contains(t, c.c.run(t, "sudo regent drain regent@a --dry-run; sudo regent rehearse web --dry-run"), differs)
-	contains(t, c.c.run(t, otherTroubles+"; sudo regent status || true"), "<>", fmt.Sprintf("The check fails %.0f minutes after the change", standby.SettingsGrace.Minutes()))
+	contains(t, c.c.run(t, "sudo regent status --check; sudo regent status"), "all is well", fmt.Sprintf("The check fails %.0f minutes after the change", standby.SettingsGrace.Minutes()))
 	c.b.asRoot(t, "systemctl restart regent")
 	failure := c.c.within(t, standby.SettingsGrace+wait.Patience, "sudo regent status --check 2>&1 | grep -v ^notice: | grep /etc")
 	if contains(t, failure, differs); strings.Contains(failure, "\n") {
@@ -109,7 +105,7 @@ func TestSettingsOfDebianServices(t *testing.T) {
 	contains(t, c.c.despite(t, electing, "sudo regent takeover web --to regent@b"), differs)
 	c.c.fails(t, "sudo regent status --check", certificate+" on regent@a differs")
 	contains(t, c.c.despite(t, electing, "sudo regent reset web --accept-settings"), "accepted as deliberate")
-	c.c.awaits(t, otherTroubles, "<>")
+	c.c.awaits(t, checkSays, "all is well")
 }
 
 // TestOnlyTheFlagAcceptsSettings resets an app as after a crash, which must not hide a forgotten change.

@@ -20,12 +20,9 @@ func MayNameHost(name, host string) bool {
 	return isNodeOf(name, host) || hasWord(name, host)
 }
 
-// NeedsProof reports whether a name may as well be a mailbox, such as info@example.com. Such a directory belongs in
-// App.Dirs only if it has one of NodeFiles.
-func NeedsProof(name string) bool {
-	_, host, _ := strings.Cut(name, "@")
-	return strings.Contains(host, ".")
-}
+// NeedsProof reports whether a name may as well be a mailbox or a snapshot, such as info@a or home@202501311200.
+// Such a directory belongs in App.Dirs only if it has one of NodeFiles.
+func NeedsProof(name string) bool { return strings.Contains(name, "@") }
 
 // NodeFiles returns names that only the directory of an Erlang node has.
 func NodeFiles() []string { return []string{"schema.DAT", "msg_stores"} }

@@ -19,7 +19,7 @@ type App struct {
 	Dirs  []string // the directories near the top of the app's data for which MayNameHost is true
 	State []string // the directories outside the data in which the unit has state on this machine
 
-	Moves  func(file string) bool // the keys data or mount cover the file
+	Moves  func(file string) bool // the keys data, mount or disposable cover the file
 	Copies func(file string) bool // regent copies the file to the standbys
 }
 
@@ -50,7 +50,7 @@ func (f Findings) Remark() string {
 func Judge(a App) (f Findings) {
 	if len(a.State) > 0 {
 		f.Empty = append(f.Empty, fmt.Sprintf("its state in %s would stay behind in a move, because the key data does not name it. "+
-			"Add it to data, and give the app copy_every", strings.Join(a.State, " and ")))
+			"Add it to data, and give the app copy_every. If it may be lost, list it in disposable", strings.Join(a.State, " and ")))
 	}
 	var traps []trap
 	for _, t := range a.Service.traps {

@@ -18,6 +18,7 @@ import (
 	"github.com/regent/regent/manager/internal/mount"
 	"github.com/regent/regent/manager/internal/storage"
 	systemdunit "github.com/regent/regent/manager/internal/unit"
+	"github.com/regent/regent/policy/config"
 )
 
 const (
@@ -35,17 +36,23 @@ func (w Workload) Traps(isFirst bool) (_ trap.Findings, ok bool) {
 			return trap.Findings{}, false
 		}
 	}
-	if !isFirst && w.awaitsSettings(outline) {
+	if w.awaitsSettings(outline, isFirst) {
 		return trap.Findings{}, true
 	}
 	host, _ := os.Hostname() // without it, no name matches
 	return w.trapsOf(outline, host), true
 }
 
-// awaitsSettings reports whether the first copy will replace the service's settings, and so may bring a cure.
-func (w Workload) awaitsSettings(outline systemdunit.Outline) bool {
+// awaitsSettings reports whether a disk or the first copy will bring the service's settings, and so perhaps a cure.
+func (w Workload) awaitsSettings(outline systemdunit.Outline, isFirst bool) bool {
 	file := trap.Find(outline.Names...).SettingsFile(slices.Concat(outline.Commands...))
-	return file != "" && slices.ContainsFunc(w.VisibleData(), func(dir storage.Dir) bool {
+	if file == "" {
+		return false
+	}
+	if target := disk.WithoutLinks(file); w.def.onDisk(target) && !mount.Holds(target) {
+		return true
+	}
+	return !isFirst && slices.ContainsFunc(w.VisibleData(), func(dir storage.Dir) bool {
 		return dir.Kept && appdata.Contains(dir.Name, file) && disk.Missing(filepath.Join(dir.Name, storage.FileName(w.def.Name)))
 	})
 }
@@ -54,7 +61,8 @@ func (w Workload) trapsOf(outline systemdunit.Outline, host string) trap.Finding
 	ctx, cancel := context.WithTimeout(context.Background(), trapSearchMax)
 	defer cancel()
 	d := w.def
-	a := trap.App{Service: trap.Find(outline.Names...), Host: host, Moves: d.movesWithApp, Copies: w.isCopied}
+	a := trap.App{Service: trap.Find(outline.Names...), Host: host, Copies: w.isCopied}
+	a.Moves = func(dir string) bool { return d.movesWithApp(dir) || d.isDisposable(dir) }
 	a.Settings = d.trapSettings(a.Service, outline)
 	a.Dirs = w.dirsNamedAfter(ctx, host)
 	if !(disks{d}).groupMayAttach() { // an earlier member may bring the disk with the state
@@ -131,10 +139,10 @@ func (w Workload) dirsNamedAfter(ctx context.Context, host string) (found []stri
 func (d Definition) stateLeftBehind(ctx context.Context, a trap.App, outline systemdunit.Outline) (found []string) {
 	stays := func(dir string) bool {
 		isNamed := slices.ContainsFunc(found, func(other string) bool { return appdata.Overlap(dir, other) })
-		return dir != "" && !isNamed && !d.movesWithApp(dir) && storage.IsLocalDir(dir)
+		return dir != "" && !isNamed && !a.Moves(dir) && storage.IsLocalDir(dir)
 	}
 	for _, dir := range outline.StateDirs {
-		if stays(dir) && hasContent(ctx, dir) {
+		if stays(dir) && d.hasContent(ctx, dir) {
 			found = append(found, dir)
 		}
 	}
@@ -152,15 +160,23 @@ func (d Definition) stateLeftBehind(ctx context.Context, a trap.App, outline sys
 	return found
 }
 
-// hasContent does not count empty files, such as locks.
-func hasContent(ctx context.Context, dir string) (has bool) {
-	storage.Glance(ctx, []string{dir}, func(_ string, entry fs.DirEntry) {
+// hasContent counts neither empty files, such as locks, nor disposable ones.
+func (d Definition) hasContent(ctx context.Context, dir string) (has bool) {
+	storage.Glance(ctx, []string{dir}, func(path string, entry fs.DirEntry) {
 		if !has && entry.Type().IsRegular() {
 			info, err := entry.Info()
-			has = err == nil && info.Size() > 0
+			has = err == nil && info.Size() > 0 && !d.isDisposable(path)
 		}
 	})
 	return has
+}
+
+// isDisposable reports whether the key "disposable" covers all of a path.
+func (d Definition) isDisposable(path string) bool {
+	return slices.ContainsFunc(d.Disposable, func(s config.Storage) bool {
+		dir := string(s)
+		return appdata.Contains(dir, path) || appdata.Contains(disk.WithoutLinks(dir), disk.WithoutLinks(path))
+	})
 }
 
 // movesWithApp reports whether the data or a disk of the app's group has a directory, or a part of it. Who names only a

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/regent/regent/internal/disk"
 	systemdunit "github.com/regent/regent/manager/internal/unit"
 	"github.com/regent/regent/policy/config"
 )
@@ -24,22 +25,30 @@ func TestAnAppThatWouldStartEmptyIsFound(t *testing.T) {
 		files   []string
 		want    string
 	}{
-		"a node's directory":  {withData, own, []string{"data/mnesia/rabbit@db/x=1"}, `"~/data/mnesia/rabbit@db"`},
-		"with a long name":    {withData, own, []string{"data/rabbit@db.example.com/schema.DAT=1"}, "rabbit@db.example.com"},
-		"a mailbox":           {withData, own, []string{"data/info@db.example.com/cur/1.M2P3.db:2,S=1"}, ""},
-		"logs and locks":      {withData, own, []string{"data/db.pid=1", "data/db-bin.000001=1", "data/rabbit@db=1", "data/db/x=1"}, ""},
-		"what was set aside":  {withData, own, []string{"data/.regent-app.set-aside-1/rabbit@db/x=1"}, ""},
-		"state without data":  {plain, own, []string{"state/sub/x=1"}, "its state in ~/state "},
-		"state beside data":   {withData, own, []string{"state/x=1", "data/x=1"}, "its state in ~/state "},
-		"only a lock":         {plain, own, []string{"state/lock="}, ""},
-		"no state yet":        {plain, own, nil, ""},
-		"a link to the data":  {withData, own, []string{"data/x=1", "state>data"}, ""},
-		"data is the link":    {withData, own, []string{"state/x=1", "data>state"}, ""},
-		"data of the group":   {"app: {unit: x.service, with: [db]}, db: {command: [x], nodes: [n@a, n@b], data: ~/state}", own, []string{"state/x=1"}, ""},
-		"a job's service":     {"app: {unit: x.service, with: [db], schedule: '0 3 * * *'}, db: {command: [x], nodes: [n@a, n@b], data: ~/state}", own, []string{"state/x=1"}, ""},
-		"data of another app": {plain + ", db: {command: [x], nodes: [n@a, n@b], data: ~/state}", own, []string{"state/x=1"}, "~/state"},
-		"a known service":     {withData, redis, []string{"redis.conf=dir ~/state", "state/.keep="}, "its state in ~/state "},
-		"an included file":    {withData, redis, []string{"redis.conf=dir ~/state\ninclude ~/*.conf", "z.conf=dir ~/data", "state/x=1", "data/x=1"}, ""},
+		"a node's directory":   {withData, own, []string{"data/mnesia/rabbit@db/msg_stores/x=1"}, `"~/data/mnesia/rabbit@db"`},
+		"with a long name":     {withData, own, []string{"data/rabbit@db.example.com/schema.DAT=1"}, "rabbit@db.example.com"},
+		"a mailbox":            {withData, own, []string{"data/info@db.example.com/cur/1.M2P3.db:2,S=1"}, ""},
+		"a local mailbox":      {withData, own, []string{"data/info@db/cur/1=1"}, ""},
+		"a snapshot":           {withData, own, []string{"data/home@202701041700/x=1"}, ""},
+		"a container's name":   {withData, own, []string{"data/mnesia/rabbit@3f2a1b9c0d4e/schema.DAT=1"}, "rabbit@3f2a1b9c0d4e"},
+		"a disposable part":    {"app: {unit: x.service, nodes: [n@a, n@b], disposable: ~/state/cache}", own, []string{"state/x=1", "state/cache/x=1"}, "its state in ~/state "},
+		"only such a part":     {"app: {unit: x.service, nodes: [n@a, n@b], disposable: ~/state/cache}", own, []string{"state/cache/x=1"}, ""},
+		"a disposable link":    {"app: {unit: x.service, nodes: [n@a, n@b], disposable: ~/private}", own, []string{"private/x=1", "state>private"}, ""},
+		"a disposable service": {"app: {unit: x.service, nodes: [n@a, n@b], disposable: ~/state}", redis, []string{"redis.conf=dir ~/state", "state/x=1"}, ""},
+		"logs and locks":       {withData, own, []string{"data/db.pid=1", "data/db-bin.000001=1", "data/rabbit@db=1", "data/db/x=1"}, ""},
+		"what was set aside":   {withData, own, []string{"data/.regent-app.set-aside-1/rabbit@db/schema.DAT=1"}, ""},
+		"state without data":   {plain, own, []string{"state/sub/x=1"}, "its state in ~/state "},
+		"state beside data":    {withData, own, []string{"state/x=1", "data/x=1"}, "its state in ~/state "},
+		"disposable state":     {"app: {unit: x.service, nodes: [n@a, n@b], disposable: ~/state}", own, []string{"state/x=1"}, ""},
+		"only a lock":          {plain, own, []string{"state/lock="}, ""},
+		"no state yet":         {plain, own, nil, ""},
+		"a link to the data":   {withData, own, []string{"data/x=1", "state>data"}, ""},
+		"data is the link":     {withData, own, []string{"state/x=1", "data>state"}, ""},
+		"data of the group":    {"app: {unit: x.service, with: [db]}, db: {command: [x], nodes: [n@a, n@b], data: ~/state}", own, []string{"state/x=1"}, ""},
+		"a job's service":      {"app: {unit: x.service, with: [db], schedule: '0 3 * * *'}, db: {command: [x], nodes: [n@a, n@b], data: ~/state}", own, []string{"state/x=1"}, ""},
+		"data of another app":  {plain + ", db: {command: [x], nodes: [n@a, n@b], data: ~/state}", own, []string{"state/x=1"}, "~/state"},
+		"a known service":      {withData, redis, []string{"redis.conf=dir ~/state", "state/.keep="}, "its state in ~/state "},
+		"an included file":     {withData, redis, []string{"redis.conf=dir ~/state\ninclude ~/*.conf", "z.conf=dir ~/data", "state/x=1", "data/x=1"}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			check := func(err error) {
@@ -74,5 +83,25 @@ func TestAnAppThatWouldStartEmptyIsFound(t *testing.T) {
 				t.Errorf("got %q, want %q", got, c.want)
 			}
 		})
+	}
+}
+
+// A standby can't read the settings on a shared disk. Debian's defaults say nothing about such a service.
+func TestSettingsOnAnAbsentDiskAreAwaited(t *testing.T) {
+	top := disk.WithoutLinks(t.TempDir())
+	text := "apps: {app: {unit: redis.service, nodes: [n@a, n@b], mount: {device: LABEL=a, path: " + top + "/disk}}}"
+	files, err := config.Load(func(string) ([]byte, error) { return []byte(text), nil }, "c.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Symlink("disk", top+"/link"); err != nil {
+		t.Fatal(err)
+	}
+	w := Of(Definition{App: files.Apps[0], Config: files})
+	for dir, want := range map[string]bool{"/disk": true, "/link": true, "/local": false} {
+		outline := systemdunit.Outline{Names: []string{"redis.service"}, Commands: [][]string{{"redis-server", top + dir + "/redis.conf"}}}
+		if got := w.awaitsSettings(outline, true); got != want {
+			t.Errorf("%s: got %v", dir, got)
+		}
 	}
 }

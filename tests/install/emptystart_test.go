@@ -29,3 +29,18 @@ END`)
 	c.b.awaits(t, checkSays, "all is well")
 	equal(t, "the instance after the cure", c.b.asRoot(t, instance), before)
 }
+
+// TestComposeDataNamedAfterItsContainer imitates RabbitMQ, whose directory has the host name that Docker makes up.
+func TestComposeDataNamedAfterItsContainer(t *testing.T) {
+	t.Parallel()
+	const (
+		named   = "has the name of its host"
+		project = `services:
+  mq: {image: worker, init: true, cap_drop: [ALL], volumes: ["mq:/mq"], command: [sh, -c, 'busybox mkdir -p /mq/mnesia/rabbit@$$(busybox hostname)/msg_stores; exec httpd -f']}
+volumes: {mq: {}}`
+	)
+	c := newCluster(t, "httpd", "{compose: /srv/web/compose.yaml, data: mq, copy_every: 5s}", withDocker(t, project))
+	c.b.awaits(t, checkSays, named)
+	c.b.fails(t, "sudo regent rehearse web --yes", named)
+	contains(t, c.c.despite(t, electing, "sudo regent takeover web --to regent@b"), named)
+}

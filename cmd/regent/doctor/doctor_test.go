@@ -138,7 +138,7 @@ func TestCopyIsCompleteOnlyIfItsVoterSaysSo(t *testing.T) {
 		return own, nil
 	}
 	for want, voters := range map[string][]node.Name{
-		"ok every voter has a complete replica of the records":               {"good@a"},
+		"ok every voter has a complete replica of the records":            {"good@a"},
 		"warning incomplete: dead@a does not answer; late@a: catching up": {"late@a", "good@a", "dead@a"},
 		"warning incomplete: dead@a does not answer":                      nil,
 	} {

@@ -5,6 +5,7 @@ package config
 
 import (
 	"cmp"
+	"fmt"
 	"net/netip"
 	"regexp"
 	"slices"
@@ -66,6 +67,8 @@ func (d *decoder) checkAddresses(c *Config) {
 	for _, a := range c.Apps {
 		d.warnAboutFixedCheck(c, a, "ready", a.Checks.Ready, machines)
 		d.warnAboutFixedCheck(c, a, "health", a.Checks.Health, machines)
+		d.warnAboutForeignCheck(c, a, "ready", a.Checks.Ready)
+		d.warnAboutForeignCheck(c, a, "health", a.Checks.Health)
 	}
 }
 
@@ -125,9 +128,7 @@ func (d *decoder) warnAboutHostAddresses(c *Config) {
 
 // warnAboutFixedCheck finds a check that asks the same machine, wherever the app runs.
 func (d *decoder) warnAboutFixedCheck(c *Config, a App, key string, check policy.Check, machines map[netip.Addr]node.Name) {
-	ofURL, _ := splitURL(check.HTTP)
-	ofTCP, _ := splitPort(check.TCP)
-	host := strings.Trim(cmp.Or(ofURL, ofTCP), "[]")
+	host := hostOfCheck(check)
 	ip, _ := netip.ParseAddr(host)
 	s, distributed := c.Spec(a.Name)
 	if !distributed || host == "" || host == "localhost" || ip.IsLoopback() {
@@ -140,5 +141,29 @@ func (d *decoder) warnAboutFixedCheck(c *Config, a App, key string, check policy
 	if elsewhere := slices.DeleteFunc(slices.Clone(nodes), isThere); len(elsewhere) > 0 && len(elsewhere) < len(nodes) {
 		w := d.warnf(d.keyAt(a.Name, key+".http", key+".tcp"), "%s of %s asks the machine %s, also when %[2]s runs on %[4]s", key, a.Name, host, elsewhere[0])
 		w.Hint = "ask localhost, or the app's floating_ip"
+	}
+}
+
+// hostOfCheck returns "" for a check that asks no address.
+func hostOfCheck(check policy.Check) string {
+	ofURL, _ := splitURL(check.HTTP)
+	ofTCP, _ := splitPort(check.TCP)
+	return strings.Trim(cmp.Or(ofURL, ofTCP), "[]")
+}
+
+// warnAboutForeignCheck finds the address of another app in a block that was copied. The check passes while both apps
+// are on one machine. An app without an address of its own may mean to ask the other one.
+func (d *decoder) warnAboutForeignCheck(c *Config, a App, key string, check policy.Check) {
+	ip, err := netip.ParseAddr(hostOfCheck(check))
+	if err != nil || len(a.FloatingIPs) == 0 {
+		return
+	}
+	isAsked := func(f FloatingIP) bool { return f.Address.Addr() == ip }
+	for _, other := range c.Apps {
+		if other.Name == a.Name || !slices.ContainsFunc(other.FloatingIPs, isAsked) || slices.Contains(c.Together(a.Name), other.Name) {
+			continue
+		}
+		w := d.warnf(d.keyAt(a.Name, key+".http", key+".tcp"), "%s of %s asks %s, which is the floating_ip of %s", key, a.Name, ip, other.Name)
+		w.Hint = fmt.Sprintf("ask %s, the address of %s itself", a.FloatingIPs[0].Address.Addr(), a.Name)
 	}
 }

@@ -101,7 +101,7 @@ func (d *decoder) checkData(c *Config) {
 		}
 		for _, s := range a.Data {
 			if notOnePath.MatchString(string(s)) {
-				d.warnf(at, "the data %q of %s is taken as the name of one directory. Patterns and variables are not expanded, and a list needs brackets: [/srv/a, /srv/b]", s, a.Name)
+				d.warnf(at, "the data %q of %s is taken as the name of one directory. Patterns and variables are not expanded, and a list needs brackets and commas: [/srv/a, /srv/b]", s, a.Name)
 			}
 			switch mounter := mounted.appAt(string(s)); {
 			case s.IsVolume() && a.Compose == "" && strings.Contains(string(s), ":"):

@@ -152,7 +152,7 @@ func (d *decoder) pairs(v tree.Value, what string) []tree.Pair {
 	for _, p := range pairs {
 		name := p.Key.AsKey()
 		if first, again := seen[name]; again {
-			d.errorf(p.Key.At, "duplicate key %s in %s, first at %v", tree.Clip(name), what, first)
+			d.errorf(p.Key.At, "duplicate key %s in %s, first in line %d", tree.Clip(name), what, first.Line)
 			continue
 		}
 		seen[name] = p.Key.At

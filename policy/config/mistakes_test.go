@@ -241,3 +241,11 @@ func TestEachKeyOfAnotherToolHasAHintThatWorks(t *testing.T) {
 		return webWith("command: [x], health: {" + keys + "}")
 	})
 }
+
+func TestCheckOfAnotherAppsAddress(t *testing.T) {
+	const db = machinesABC + "apps:\n  db: {unit: db.service, floating_ip: 10.0.0.9/24, nodes: all}\n  web: {unit: web.service, "
+	wantOutcome(t, db+"nodes: all, floating_ip: 10.0.0.8/24, ready: {tcp: '10.0.0.9:80'}}", "warning", "ask 10.0.0.8, the address of web")
+	wantOutcome(t, db+"nodes: all, floating_ip: 10.0.0.8/24, health: {http: 'http://10.0.0.9/'}}", "warning", "the floating_ip of db")
+	wantOutcome(t, db+"with: [db], floating_ip: 10.0.0.8/24, ready: {tcp: '10.0.0.9:80'}}", "ok", "")
+	wantOutcome(t, db+"nodes: all, ready: {tcp: '10.0.0.9:80'}}", "ok", "")
+}

@@ -223,6 +223,7 @@ func sanitizeCopy(r appdata.CopyReport) appdata.CopyReport {
 	r.Failure, r.Error = truncateAt(idMax, r.Failure), truncateText(r.Error)
 	r.Database.Kind, r.Database.Path = labelOrEmpty(r.Database.Kind, idMax), truncateText(r.Database.Path)
 	r.Aside, r.Blur, r.Pause = truncateText(r.Aside), truncateText(r.Blur), max(r.Pause, 0)
+	r.AsideRest = truncateText(r.AsideRest)
 	if r.Made < 0 || r.Made >= timeEnd {
 		r.Made = 0
 	}

@@ -54,6 +54,8 @@ func TestWhatTheStatusSaysAboutCopies(t *testing.T) {
 		{"too long a one", func(_ *App, b *Candidate) { b.Copy.Failure, *b.LagMS = appdata.Packaged, 181e3 }, trouble.CopyOverdue, "because dpkg"},
 		{"another file", func(_ *App, b *Candidate) { b.Copy = appdata.CopyReport{} }, trouble.CopyKeyMissing, "b@h lacks the key"},
 		{"a boot", func(_ *App, b *Candidate) { *b = Candidate{Node: b.Node, Standing: StandingSyncing} }, "", "c@h is 10s old"},
+		{"two directories aside", func(_ *App, b *Candidate) { b.Copy = b.Copy.WithAside([]string{"/etc/x", "/var/x"}) }, trouble.SetAside, "in /etc/x, /var/x"},
+		{"too many to name", func(_ *App, b *Candidate) { b.Copy = b.Copy.WithAside(slices.Repeat([]string{"/srv/x"}, 99)) }, trouble.SetAside, "the first of 99"},
 		{"files aside, and no key", func(web *App, b *Candidate) {
 			web.Candidates[0].Copy.Every, web.Candidates[2].Copy.Every = 0, 0
 			b.Copy = appdata.CopyReport{Aside: "/srv/aside", AsideCount: 2}

@@ -105,13 +105,17 @@ func (f *finder) setAside(a *App, c Candidate) {
 	if where == "" {
 		return
 	}
-	if c.Copy.AsideCount > 1 {
+	advice := "Copy what you need to the node that runs the app, and then remove that directory"
+	if c.Copy.AsideRest != "" {
+		where += ", " + c.Copy.AsideRest
+		advice = strings.Replace(advice, "that directory", "these directories", 1)
+	} else if c.Copy.AsideCount > 1 {
 		where += fmt.Sprintf(" (the first of %d such directories)", c.Copy.AsideCount)
 	}
 	f.add(trouble.Trouble{
 		Kind: trouble.SetAside, App: a.Name, Node: c.Node,
 		Text:   fmt.Sprintf("%s: %s has set aside files that the app's data lacks, in %s", a.Name, c.Node, where),
-		Advice: "Copy what you need to the node that runs the app, and then remove that directory",
+		Advice: advice,
 	})
 }
 

@@ -36,6 +36,19 @@ type CopyReport struct {
 
 	Aside      string `json:"aside,omitempty"`       // a directory with files that were set aside
 	AsideCount int    `json:"aside_count,omitempty"` // of all such directories
+	AsideRest  string `json:"aside_rest,omitempty"`  // the other ones, with a comma after each but the last; empty if they don't fit
+}
+
+// WithAside names the directories with files that were set aside. A first set-up leaves one for each directory of the data.
+func (r CopyReport) WithAside(dirs []string) CopyReport {
+	if len(dirs) == 0 {
+		return r
+	}
+	r.Aside, r.AsideCount = dirs[0], len(dirs)
+	if rest := strings.Join(dirs[1:], ", "); rest == Shorten(rest) {
+		r.AsideRest = rest
+	}
+	return r
 }
 
 // NoInstants is the Blur of a holder that takes none. It is no news for an app that fails over anyway, or waits anyway.

@@ -201,9 +201,7 @@ func (c *Copier) Look(ctx context.Context, copied appdata.CopyReport, judge func
 			r.Copy.Failure, r.Copy.Error = appdata.NoRsync, err.Error()
 		}
 	}
-	if aside := c.keeper.Aside(); len(aside) > 0 {
-		r.Copy.Aside, r.Copy.AsideCount = aside[0], len(aside)
-	}
+	r.Copy = r.Copy.WithAside(c.keeper.Aside())
 	c.lastLook.Store(&r)
 	return r
 }

@@ -10,16 +10,17 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// finish carries out the plan. It then looks at the copied data again, because an app may make its database at its first start.
+// finish carries out the plan. It then looks at the copied data again, because an app makes its directories and links at its first start.
 func (f *applyFlags) finish(ctx context.Context, c *client, doc *status.Document, plan rollout.Plan, reloads []nodePlan) error {
 	if err := c.carryOut(ctx, doc, plan, reloads); err != nil {
 		return err
 	}
 	before := copyWarnings(reloads)
 	hasCopies := slices.ContainsFunc(surveyed(reloads), func(n rollout.Node) bool { return len(n.Copies) > 0 })
-	if !hasCopies {
+	if !hasCopies || len(plan.Start) == 0 {
 		return nil
 	}
+	defer waitsFor(ctx, step{text: "a last look at the data of the apps that have started"})()
 	after := copyWarnings(c.planReloads(ctx, answeringNodes(doc)))
 	added := slices.DeleteFunc(after, func(text string) bool { return slices.Contains(before, text) })
 	f.result.Notes = append(f.result.Notes, added...)

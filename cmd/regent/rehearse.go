@@ -46,6 +46,8 @@ of its checks, if that has ever worked.
 A standby that is known to be unfit is skipped. So is one that has only a copy of the app's data,
 unless the app has the key copy_every.
 
+GAP and GAP_BACK are the times from each stop until the app was healthy again. Clients may be served sooner.
+
 The app ends where it began, also after a failure or Ctrl-C. A standby that has failed fails
 "regent status --check" until it passes, or until "regent reset".
 

@@ -38,10 +38,15 @@ func (r *Reloader) surveyCopies(files *config.Config) map[policy.App][]string {
 // notesOnSettings says what follows if the data has more than the app's own files.
 func (r *Reloader) notesOnSettings(files *config.Config, app config.App) []string {
 	def := r.Runners.definition(files, app)
+	old, known := r.Agent.Config().App(app.Name)
+	isCopiedAlready := known && old.CopyEvery > 0 && slices.Equal(old.Data, app.Data)
 	var notes []string
 	done := async.Go(func() {
 		if workload.Of(def).AwaitsProject() {
 			notes = append(notes, app.Compose+" is missing, and must come with the first copy from a node that has it")
+		}
+		if isCopiedAlready { // an earlier plan has given this advice, and nothing would ever end it
+			return
 		}
 		if dirs := storage.WithConffiles(context.Background(), def.DataPaths()); len(dirs) > 0 {
 			notes = append(notes, "a package has conffiles in "+strings.Join(dirs, " and ")+". Upgrade it first on the node that runs the app, "+

@@ -161,6 +161,10 @@ func (p App) take(ctx context.Context, k Keeper, s sight) error {
 	if s.problem != nil && !p.isTaken() && s.runsWithoutRegent() {
 		return s.problem
 	}
+	harm := ""
+	if p.isTaken() { // before that, they are what the operator hands over
+		harm = ". If the app ran too, they were a second instance"
+	}
 	var stopped []string
 	err := s.stopStrays(ctx, k)
 	for err == nil && slices.ContainsFunc(s.all, s.runsAstray) { // a "compose up" may have started more meanwhile
@@ -169,8 +173,7 @@ func (p App) take(ctx context.Context, k Keeper, s sight) error {
 				stopped = append(stopped, c.Name)
 			}
 		}
-		k.Remark(status.RemarkStopped, "the node has stopped containers that ran without regent: "+status.JoinFirst(stopped, 3, ", ")+
-			". If the app ran too, they were a second instance")
+		k.Remark(status.RemarkStopped, "the node has stopped containers that ran without regent: "+status.JoinFirst(stopped, 3, ", ")+harm)
 		if s, err = p.look(ctx, s); err == nil {
 			err = s.stopStrays(ctx, k)
 		}

@@ -1,7 +1,7 @@
 # The commands for work on regent. .ci/run uses them, too. "make help" lists each target that has a remark after two #.
 
 .DEFAULT_GOAL := build
-.PHONY: help vuln build package packer installation copies recipes rsyncs compose-5 compose-containerd demo demo-fast compile-tests test test-packages test-stories system privileged as-user external oldest-server newest-servers voter-server screens pictures freeze scripted-night api upgrade upgrade-last long race lint model sim sim-large teeth conformance fuzz bench bench-run bench-units bench-copies bench-quick chaos chaos-short chaos-address chaos-leases chaos-pauses chaos-jobs chaos-run examples soak soak-calm vm night clean
+.PHONY: help vuln build package packer installation copies recipes quadlet rsyncs compose-5 compose-containerd demo demo-fast compile-tests test test-packages test-stories system privileged as-user external oldest-server newest-servers voter-server screens pictures freeze scripted-night api upgrade upgrade-last long race lint model sim sim-large teeth conformance fuzz bench bench-run bench-units bench-copies bench-quick chaos chaos-short chaos-address chaos-leases chaos-pauses chaos-jobs chaos-run examples soak soak-calm vm night clean
 
 # The version is in cmd/regent/version.go. Go adds the commit. If git refuses to read this
 # directory, that step would fail the build. BUILDVCS then turns it off.
@@ -304,11 +304,16 @@ copies: package ## copy_every through 20 planned moves and 20 power losses, on s
 	go test ./tests/install -run '^TestCopies' -v -count=1 -parallel 1 -timeout 60m -install -copy-rounds=20 -copy-samples=30 $(TESTFLAGS)
 
 # Needs what "make installation" needs, and the packages in the rows of tests/install/recipe*_test.go. Their clients need Debian's
-# curl, pebble, logrotate, redis-tools, mosquitto-clients, ldap-utils and bind9-dnsutils. RECIPE=Redis selects one.
+# curl, pebble, logrotate, redis-tools, mosquitto-clients, ldap-utils, python3-pika, smbclient and bind9-dnsutils. RECIPE=Redis selects one.
 RECIPE ?=
 recipes: ARCHS = $(shell go env GOARCH)
 recipes: package ## each recipe of docs/recipes.md with Debian's packages, through a rehearsal and a power loss
 	go test ./tests/install -run '^TestEachRecipe|^TestRecipes$$/$(RECIPE)' -v -count=1 -parallel 3 -timeout 90m -install -recipes $(TESTFLAGS)
+
+# Debian 12's podman has no Quadlet. The first run downloads Debian 13.
+quadlet: ARCHS = $(shell go env GOARCH)
+quadlet: package bin/debian-trixie ## the recipe for a podman Quadlet, and the ways in which systemd starts one by itself
+	go test ./tests/install -run '^TestRecipes$$/Quadlet|^TestQuadlet' -v -count=1 -timeout 30m -install -recipes -root '$(CURDIR)/bin/debian-trixie' $(TESTFLAGS)
 
 # Needs root on Debian. These releases have rsync 3.2.3, 3.2.7 and the newest. Without root, an old rsync does not confine a peer,
 # as docs/limits.md says, so that test is left out.
@@ -329,7 +334,7 @@ $(COMPOSE_5):
 bin/debian-%:
 	rm -rf $@.part && mkdir -p $@.part && cd $@.part && apt-get download -q debootstrap && dpkg -x debootstrap_*.deb tool && \
 	DEBOOTSTRAP_DIR="$$PWD/tool/usr/share/debootstrap" tool/usr/sbin/debootstrap --variant=minbase \
-		--include=systemd,systemd-sysv,dbus,sudo,iproute2,nftables,iptables,procps,busybox-static,e2fsprogs,docker.io,docker-cli,docker-buildx \
+		--include=systemd,systemd-sysv,dbus,sudo,iproute2,nftables,iptables,procps,busybox-static,e2fsprogs,docker.io,docker-cli,docker-buildx,podman,rsync \
 		$* root http://deb.debian.org/debian "$$PWD/tool/usr/share/debootstrap/scripts/sid"
 	mv $@.part/root $@ && rm -rf $@.part
 
@@ -364,7 +369,7 @@ chaos-run: ## ten candidates of regent run with random faults; a failure prints 
 # Takes hours. No test is repeated, and the property tests get random seeds. If a suite fails, the next ones still run. Each one writes to bin/night/SUITE.log.
 # The suites that only compute use the time in which the others wait. Two suites with clusters must not run side by side:
 # they miss their time limits. The suites that measure come first, so that their verdict is early. fuzz is last, because it can use all cores.
-NIGHT_WAITING   = soak chaos-jobs chaos-run soak-calm chaos-address conformance scripted-night examples screens installation copies recipes rsyncs compose-5 compose-containerd oldest-server newest-servers upgrade test system race as-user demo
+NIGHT_WAITING   = soak chaos-jobs chaos-run soak-calm chaos-address conformance scripted-night examples screens installation copies recipes quadlet rsyncs compose-5 compose-containerd oldest-server newest-servers upgrade test system race as-user demo
 NIGHT_COMPUTING = teeth sim model lint api fuzz
 NIGHT_ALONE     = chaos vm long bench-quick sim-large
 IN_TURN = env MAKEFLAGS= $(MAKE) -s $(1:%=night-%)

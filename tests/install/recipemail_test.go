@@ -1,0 +1,74 @@
+//go:build linux
+
+package install
+
+import (
+	"regexp"
+	"testing"
+)
+
+// A record is a mail that arrives by SMTP, and is read by IMAP. The record 0 is in a folder, which Debian keeps in the user's home.
+func init() {
+	addRecipe("Postfix with Dovecot", recipeRow{
+		packages: "postfix dovecot-core dovecot-imapd", units: "postfix postfix@- dovecot", program: "master",
+		prepare: logsQueues,
+		install: `useradd -m alice; echo alice:secret | chpasswd
+			postconf -e myhostname=$(hostname).example.org 'mydestination=$myhostname, localhost'; newaliases`,
+		// By default, the two take the locks of a mailbox in opposite orders. With such a busy client, Postfix would defer mail for minutes.
+		before: `postconf -e 'mydestination=$myhostname, example.org, localhost' local_destination_concurrency_limit=1
+			echo 'mbox_write_locks = dotlock fcntl' >/etc/dovecot/local.conf; systemctl reload postfix@- dovecot
+			doveadm mailbox create -u alice Old; echo 'Subject: 0' | doveadm save -u alice -m Old`,
+		write: `printf 'Subject: %s\r\n\r\n' $N >mail; curl -sS -m 10 smtp://10.0.0.9 --mail-from bob@example.org --mail-rcpt alice@example.org -T mail`,
+		read:  readMail,
+		life: `echo 'Subject: standby' | /usr/sbin/sendmail alice; mailq | grep alice
+			rm -f /etc/resolv.conf; echo 'nameserver 127.0.0.1' >/etc/resolv.conf; IFACE=eth0 /etc/network/if-up.d/postfix`,
+		onLoss: func(t *testing.T, c *cluster) {
+			deliversMailOfStandby(t, c)
+			renewsUIDs(t, c.b)
+		},
+	})
+}
+
+// logsQueues shows after a failure whether a missing mail is lost, or only late.
+func logsQueues(t *testing.T, c *cluster) {
+	t.Cleanup(func() {
+		for _, m := range c.all {
+			if out, _ := m.tryAs("root", "mailq | tail -n 20; journalctl | grep -E 'status=deferred|msg=app_exited' | tail"); t.Failed() {
+				t.Logf("the mail on %s:\n%s", m.name, out)
+			}
+		}
+	})
+}
+
+// readMail waits for a mail of its own. Postfix delivers one at a time, so the earlier ones have then left the queue.
+const readMail = `/usr/bin/python3 - <<'EOF'
+import imaplib, os, smtplib, time
+last = os.urandom(8).hex() + "x"
+smtplib.SMTP("10.0.0.9", local_hostname="hub", timeout=20).sendmail("bob@example.org", "alice@example.org", f"Subject: {last}\r\n\r\n")
+imap = imaplib.IMAP4_SSL("10.0.0.9", timeout=20)
+imap.login("alice", "secret")
+def subjects(folder):
+    imap.select(folder)
+    return " ".join(part[1].decode() for part in imap.fetch("1:*", "(BODY.PEEK[HEADER.FIELDS (SUBJECT)])")[1] if type(part) is tuple)
+while last not in subjects("INBOX"):
+    time.sleep(1)
+print(subjects("INBOX"), subjects("Old"))
+EOF`
+
+// deliversMailOfStandby looks for the mail that has waited on b since its ordinary life.
+func deliversMailOfStandby(t *testing.T, c *cluster) {
+	if c.instances()[0] != c.b {
+		c.b.patiently(t, "regent takeover dovecot --to regent@b")
+	}
+	c.b.awaits(t, "sudo cat /var/mail/alice", "Subject: standby")
+}
+
+// renewsUIDs runs the command that the recipe has for the time after a loss.
+func renewsUIDs(t *testing.T, owner *machine) {
+	const validity = "doveadm mailbox status -u alice uidvalidity INBOX"
+	old := owner.asRoot(t, validity)
+	owner.run(t, regexp.MustCompile("sudo doveadm [^`]*").FindString(read(t, "docs/recipes.md")))
+	if owner.asRoot(t, validity) == old {
+		t.Errorf("clients would keep their old UIDs: %s", old)
+	}
+}

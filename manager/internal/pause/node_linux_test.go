@@ -65,6 +65,8 @@ type app struct {
 	warden *warden.Client
 }
 
+var errNoCgroup = errors.New("this user has no cgroups")
+
 func launch(dir string, c osproc.Command) (*app, error) {
 	id := policy.Nonce(rand.Text())
 	groups, err := samehost.CreateGroups(filepath.Join(dir, "groups"), id)
@@ -80,6 +82,10 @@ func launch(dir string, c osproc.Command) (*app, error) {
 		return nil, err
 	}
 	a.cgroup = a.warden.NewCgroup()
+	if a.cgroup == "" { // no kill would reach the writer's child
+		a.warden.Close()
+		return nil, errNoCgroup
+	}
 	cgroups := make(chan samehost.Cgroup, 1)
 	cgroups <- a.cgroup
 	pool := osproc.NewPool(0, "", func() samehost.Cgroup {
@@ -105,6 +111,9 @@ func launch(dir string, c osproc.Command) (*app, error) {
 func start(t *testing.T, dir string, c osproc.Command) *app {
 	t.Helper()
 	a, err := launch(dir, c)
+	if errors.Is(err, errNoCgroup) {
+		t.Skipf("SKIPPED: no freezer: %v", err)
+	}
 	if err != nil {
 		t.Fatal(err)
 	}

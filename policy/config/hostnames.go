@@ -181,8 +181,17 @@ func (c *Config) lacksAddress(word node.Name) bool {
 	return !listed && !c.hasOwnAddress(word)
 }
 
+// asShortName spells an address as a Go program does if it has peers with and without dots. Such an entry is no sign of a list.
+var asShortName = strings.NewReplacer(".", "_", ":", "_")
+
 // hostsSeemComplete reports whether "hosts" has at least half of the machines. With fewer, the cluster evidently uses DNS.
 func (c *Config) hostsSeemComplete() bool {
 	lacking := slices.DeleteFunc(c.Nodes(), func(n node.Name) bool { return !c.lacksAddress(n) })
-	return len(c.Hosts) > 0 && len(c.Hosts) >= len(union(convert(lacking, hostOf)))
+	listed := 0
+	for host, address := range c.Hosts {
+		if host != asShortName.Replace(address) {
+			listed++
+		}
+	}
+	return listed > 0 && listed >= len(union(convert(lacking, hostOf)))
 }

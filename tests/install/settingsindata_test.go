@@ -99,6 +99,9 @@ func TestSettingsInDataOfAPackage(t *testing.T) {
 		said := c.a.run(t, "sudo regent apply /dev/stdin "+flag, benchHead, apps)
 		contains(t, strings.Join(strings.Fields(said), " "), "conffiles in /etc/demo. Upgrade it first on the node that runs the app")
 	}
+	if said := c.a.run(t, "sudo regent apply /dev/stdin --dry-run", benchHead, apps); strings.Contains(said, "conffiles") {
+		t.Errorf("apply repeats its advice:\n%s", said)
+	}
 	c.awaitCalm(t)
 	allHave := func(text string) {
 		t.Helper()

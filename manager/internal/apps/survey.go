@@ -24,7 +24,7 @@ func (r *Reloader) survey(files *config.Config, plan config.Reload) *config.Surv
 	s.ClusterSpecs, s.Hashes = st.Specs, files.OwnSettings().Hashed(r.Roster.Keys.Get().Hasher())
 	s.Specs = files.SpecsBeside(st.Specs, st.FirstVoters)
 	storage := async.Go(func() { s.Storage = r.surveyStorage(files) })
-	copies := async.Go(func() { s.Copies = r.surveyCopies(files) })
+	copies := async.Go(func() { s.Copies = r.surveyCopies(r.Agent.Config(), files) })
 	var linkWarnings map[policy.App]string
 	links := async.Go(func() { linkWarnings = r.surveyLinks(files) })
 	var trapWarnings map[policy.App][]string

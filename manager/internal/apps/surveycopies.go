@@ -15,7 +15,7 @@ import (
 )
 
 // surveyCopies returns config.Survey.Copies.
-func (r *Reloader) surveyCopies(files *config.Config) map[policy.App][]string {
+func (r *Reloader) surveyCopies(used, files *config.Config) map[policy.App][]string {
 	copied := slices.DeleteFunc(slices.Clone(files.Apps), func(a config.App) bool {
 		spec, hasList := files.Spec(a.Name)
 		return a.CopyEvery == 0 || hasList && !slices.Contains(spec.Nodes(), r.Roster.Self)
@@ -25,7 +25,7 @@ func (r *Reloader) surveyCopies(files *config.Config) map[policy.App][]string {
 	}
 	noRsync := storage.CheckRsync()
 	all := map[policy.App][]string{}
-	for i, notes := range async.Map(copied, func(app config.App) []string { return r.notesOnSettings(files, app) }) {
+	for i, notes := range async.Map(copied, func(app config.App) []string { return r.notesOnSettings(used, files, app) }) {
 		texts := []string{}
 		if noRsync != nil {
 			texts = append(texts, "no copy of its data can be made: "+noRsync.Error())
@@ -36,9 +36,9 @@ func (r *Reloader) surveyCopies(files *config.Config) map[policy.App][]string {
 }
 
 // notesOnSettings says what follows if the data has more than the app's own files.
-func (r *Reloader) notesOnSettings(files *config.Config, app config.App) []string {
+func (r *Reloader) notesOnSettings(used, files *config.Config, app config.App) []string {
 	def := r.Runners.definition(files, app)
-	old, known := r.Agent.Config().App(app.Name)
+	old, known := used.App(app.Name)
 	isCopiedAlready := known && old.CopyEvery > 0 && slices.Equal(old.Data, app.Data)
 	var notes []string
 	done := async.Go(func() {

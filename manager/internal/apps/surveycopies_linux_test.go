@@ -34,7 +34,7 @@ func TestTheSurveyNamesAMissingRsyncButNoDatabase(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := r.surveyCopies(c)["web"]; !slices.EqualFunc(got, want, strings.Contains) {
+		if got := r.surveyCopies(&config.Config{}, c)["web"]; !slices.EqualFunc(got, want, strings.Contains) {
 			t.Errorf("%s: got %q", keys, got)
 		}
 	}

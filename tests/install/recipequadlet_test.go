@@ -48,11 +48,17 @@ func TestQuadletRunsOnce(t *testing.T) {
 	t.Parallel()
 	commands := printedRecipes(t)["podman Quadlet"].first[0].script
 	c := newCluster(t, "httpd", "{unit: web.service}", withQuadlet+commands+"systemctl start web")
+	const edit = "sed -i %s /etc/containers/systemd/web.container; systemctl daemon-reload"
 	skipped := func(t *testing.T, m *machine) {
 		m.awaits(t, "sudo journalctl -u web", "Skipped due to 'exec-condition'")
 		c.runsOn(t, c.a)
 	}
 	c.suffer(t, []fault{
+		{"without the recipe's line", true, func(t *testing.T, c *cluster) {
+			c.b.asRoot(t, fmt.Sprintf(edit, "s/^ExecStartPre/#ExecStartPre/"))
+			contains(t, c.a.asRoot(t, "regent apply /etc/regent/cluster.yaml --dry-run"), "recipes.md#podman-quadlet")
+			c.b.asRoot(t, fmt.Sprintf(edit, "s/^#ExecStartPre/ExecStartPre/"))
+		}},
 		{"changed and reloaded", true, func(t *testing.T, c *cluster) {
 			for _, m := range c.all {
 				m.asRoot(t, "sed -i '/^Image/a Environment=NEW=1' /etc/containers/systemd/web.container; systemctl daemon-reload; systemctl restart web")
@@ -65,7 +71,6 @@ func TestQuadletRunsOnce(t *testing.T) {
 		}},
 		// After a typo, the generator makes no unit, and systemd forgets the settings of the running one.
 		{"typo on the owner", true, func(t *testing.T, c *cluster) {
-			const edit = "sed -i %s /etc/containers/systemd/web.container; systemctl daemon-reload"
 			c.a.asRoot(t, fmt.Sprintf(edit, "s/^Network/Netwrk/")+"; kill -9 "+theNode)
 			c.runsOn(t, c.b, c.c)
 			c.a.asRoot(t, fmt.Sprintf(edit, "s/^Netwrk/Network/"))

@@ -3,6 +3,7 @@ package trap
 import (
 	"cmp"
 	"path"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -120,6 +121,25 @@ var services = []Service{
 		}},
 	},
 	{units: []string{"mariadb", "mysql", "mysqld"}, settings: "/etc/mysql/my.cnf", dirKey: "datadir", files: []string{"/var/lib/mysql/ibdata1"}},
+}
+
+// trapsOfAnyUnit don't depend on the name of the unit.
+var trapsOfAnyUnit = []trap{{
+	text: "podman 5 fails its next start on a machine where regent has had to kill the container. " +
+		"Add ExecStartPre=-/usr/bin/podman rm --force --ignore NAME to [Service], with the name of the container" + seeRecipe + "podman-quadlet",
+	isOpen: func(a App) bool {
+		return hasCommand(a.Commands, podmanReplaces) && !hasCommand(a.Before, podmanRemoves)
+	},
+}}
+
+var (
+	// Each Quadlet has --replace. In podman 5, that fails once if the old container was killed together with its conmon.
+	podmanReplaces = regexp.MustCompile(`\bpodman( \S+)* run( \S+)* --replace `)
+	podmanRemoves  = regexp.MustCompile(`\bpodman( \S+)* rm `)
+)
+
+func hasCommand(commands [][]string, pattern *regexp.Regexp) bool {
+	return slices.ContainsFunc(commands, func(args []string) bool { return pattern.MatchString(strings.Join(args, " ")) })
 }
 
 func redisKeeps(s Settings) bool {

@@ -16,6 +16,8 @@ type App struct {
 	Settings Settings
 	Host     string
 
+	Commands, Before [][]string // of a unit: ExecStart and ExecStartPre
+
 	Dirs  []string // the directories near the top of the app's data for which MayNameHost is true
 	State []string // the directories outside the data in which the unit has state on this machine
 
@@ -53,7 +55,7 @@ func Judge(a App) (f Findings) {
 			"Add it to data, and give the app copy_every. If it may be lost, list it in disposable", strings.Join(a.State, " and ")))
 	}
 	var traps []trap
-	for _, t := range a.Service.traps {
+	for _, t := range slices.Concat(a.Service.traps, trapsOfAnyUnit) {
 		if t.isOpen(a) {
 			traps = append(traps, t)
 		}

@@ -47,6 +47,30 @@ func TestATrapIsNamedUntilItIsCured(t *testing.T) {
 	}
 }
 
+func TestAQuadletMustRemoveItsOldContainer(t *testing.T) {
+	const run = "/usr/bin/podman run --name systemd-web --replace --rm --cgroups=split -d localhost/web"
+	for _, c := range []struct {
+		command, before string
+		isOpen          bool
+	}{
+		{run, "", true},
+		{run, "/bin/rm -f /run/web.cid", true},
+		{run, "/usr/bin/podman pull localhost/web", true},
+		{run, "/usr/bin/podman rm --force --ignore systemd-web", false},
+		{run, "podman container rm -fi systemd-web", false},
+		{"/usr/bin/podman volume create web", "", false},
+		{"podman run --rm --cgroups=split localhost/web", "", false},
+		{"/usr/sbin/nginx", "", false},
+	} {
+		a := App{Service: Find("web.service"), Host: "a"}
+		a.Commands, a.Before = [][]string{strings.Fields(c.command)}, [][]string{strings.Fields(c.before)}
+		f := Judge(a)
+		if len(f.Empty) > 0 || strings.Contains(strings.Join(f.Notes, "\n"), "ExecStartPre=") != c.isOpen {
+			t.Errorf("%+v: got %q", c, f)
+		}
+	}
+}
+
 func TestOnlyTheNameOfANodeIsSureToBeOfItsHost(t *testing.T) {
 	const empty, note = "empty", "note"
 	for _, c := range []struct{ host, dir, settings, want string }{

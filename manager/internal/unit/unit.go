@@ -33,6 +33,7 @@ type StandIn struct {
 type Outline struct {
 	Names     []string // with its aliases
 	Commands  [][]string
+	Before    [][]string // ExecStartPre
 	Env       []string
 	EnvFiles  []string // may have wildcards
 	StateDirs []string

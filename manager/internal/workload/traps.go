@@ -61,7 +61,7 @@ func (w Workload) trapsOf(outline systemdunit.Outline, host string) trap.Finding
 	ctx, cancel := context.WithTimeout(context.Background(), trapSearchMax)
 	defer cancel()
 	d := w.def
-	a := trap.App{Service: trap.Find(outline.Names...), Host: host, Copies: w.isCopied}
+	a := trap.App{Service: trap.Find(outline.Names...), Host: host, Commands: outline.Commands, Before: outline.Before, Copies: w.isCopied}
 	a.Moves = func(dir string) bool { return d.movesWithApp(dir) || d.isDisposable(dir) }
 	a.Settings = d.trapSettings(a.Service, outline)
 	a.Dirs = w.dirsNamedAfter(ctx, host)

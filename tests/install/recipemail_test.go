@@ -12,9 +12,11 @@ func init() {
 	addRecipe("Postfix with Dovecot", recipeRow{
 		packages: "postfix dovecot-core dovecot-imapd", units: "postfix postfix@- dovecot", program: "master",
 		prepare: logsQueues,
-		install: `useradd -m alice; echo alice:secret | chpasswd
+		install: `useradd -m alice; useradd -m bob; echo alice:secret | chpasswd
 			postconf -e myhostname=$(hostname).example.org 'mydestination=$myhostname, localhost'; newaliases`,
-		// By default, the two take the locks of a mailbox in opposite orders. With such a busy client, Postfix would defer mail for minutes.
+		// Two settings depart from Debian's, only for the sake of this client, which reads and writes one mailbox without a rest.
+		// Postfix and Dovecot take its locks in opposite orders, with or without regent. After a clash, Postfix keeps the mail in
+		// its queue for minutes, and the test would take it for lost. And readMail needs Postfix to deliver one mail at a time.
 		before: `postconf -e 'mydestination=$myhostname, example.org, localhost' local_destination_concurrency_limit=1
 			echo 'mbox_write_locks = dotlock fcntl' >/etc/dovecot/local.conf; systemctl reload postfix@- dovecot
 			doveadm mailbox create -u alice Old; echo 'Subject: 0' | doveadm save -u alice -m Old`,
@@ -25,6 +27,8 @@ func init() {
 		onLoss: func(t *testing.T, c *cluster) {
 			deliversMailOfStandby(t, c)
 			renewsUIDs(t, c.b)
+			c.b.asRoot(t, "doveadm mailbox create -u bob New")         // he had no folders before regent
+			c.b.fails(t, "mkdir /srv/mail/carol", "Permission denied") // or one user could own the folders of another
 		},
 	})
 }

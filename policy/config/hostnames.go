@@ -188,8 +188,8 @@ var asShortName = strings.NewReplacer(".", "_", ":", "_")
 func (c *Config) hostsSeemComplete() bool {
 	lacking := slices.DeleteFunc(c.Nodes(), func(n node.Name) bool { return !c.lacksAddress(n) })
 	listed := 0
-	for host, address := range c.Hosts {
-		if host != asShortName.Replace(address) {
+	for _, host := range sortedKeys(c.Hosts) {
+		if host != asShortName.Replace(c.Hosts[host]) {
 			listed++
 		}
 	}

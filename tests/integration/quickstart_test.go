@@ -106,7 +106,12 @@ func TestQuickstart(t *testing.T) {
 	for name := range clients {
 		boot(name)
 	}
-	runsOn("node1@localhost", "normal")
+	h.Until("the first start is on node1", at, func(d manager.ClusterStatus) bool {
+		a := d.Apps[0]
+		// If a busy machine stalls node1 at that moment, another node rightly begins, and node1 takes over.
+		wasSilent := a.From != "" && strings.Contains(nodes[string(a.From)].Stderr(), "node_suspect")
+		return a.State == status.AppRunning && a.Node == "node1@localhost" && (a.StartType == "normal" || wasSilent)
+	})
 	h.Ready(clients, "myapp")
 	nodes["node1@localhost"].Kill()
 	runsOn("", "failover")

@@ -82,7 +82,7 @@ func TestShellSyntaxInEachCommand(t *testing.T) {
 	}
 	wantOutcome(t, webWith("command: [x]")+"\ndefaults: {health: {exec: [x, $A]}}", "warning", "f:5:31: there is no shell")
 	for _, command := range []string{
-		`[/bin/sh, -c, "x $A | y > /log && z"]`, `[bash, -euo, pipefail, -c, "$A"]`, `[sh, -c, --, "$A"]`, `[env, A=1, bash, -lc, "$A"]`, `[flock, /lock, -c, "a && b"]`,
+		`[/bin/sh, -c, "x $A | y > /log && z"]`, `[bash, -euo, pipefail, -c, "$A"]`, `[sh, -c, --, "$A"]`, `[rbash, -c, "echo $A"]`, `[env, A=1, bash, -lc, "$A"]`, `[flock, /lock, -c, "a && b"]`,
 		`[awk, "{print $NF && 1}", f]`, `[perl, -e, "print $x"]`, `[python3.12, -c, "'$A'"]`, `[nginx, -g, "daemon off;"]`, `[find, /x, -exec, rm, "{}", ";"]`, `[test, a, ">", b]`,
 		`[x, --hash, "$2y$10$AbC"]`, `[x, --password, "pa$$word", --match, "^a$", --price, 5$]`, `[x, "$SYS/#"]`, `[x, --delimiter, "|"]`, `[x, "<b>", "a|b", "*"]`,
 	} {

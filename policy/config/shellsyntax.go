@@ -47,6 +47,7 @@ func (d *decoder) warnAboutShellSyntax(args []string, items []tree.Value) {
 			isScript = true
 		case isScript:
 			isScript = strings.HasPrefix(word, "-") // further options may come before the script
+		case args[i-1] == "-c" && strings.Contains(word, " "): // the script of a shell with another name
 		case variable.MatchString(word) && !noVariable.MatchString(word) && !follows(ownDollars):
 			d.warnf(at, "there is no shell: ${NAME}, $NAME and ~ stay as they are").Hint = "write the value in full, or " + useShell
 			return

@@ -54,7 +54,7 @@ func (s *supervised) deploy(i int, args, standing string) {
 	s.signal(syscall.SIGTERM, old)
 	wait.For(s.T, "the supervisor starts the peer again", func() bool { return !slices.Contains([]int{0, old}, s.pid(i)) })
 	s.shows("regent why solo", fmt.Sprintf(`pid%d@\S+ +(%s)`, s.pid(i), standing))
-	s.shows("regent doctor --measure 10ms", "every voter has a complete copy")
+	s.shows("regent doctor --measure 10ms", "every voter has a complete replica")
 }
 
 // wantOneRestart also checks that no peer has ended by itself.
@@ -110,7 +110,7 @@ func TestPeerWithoutItsProgramKeepsVoting(t *testing.T) {
 	s.install(standby, "--new-command -- ./late")
 	s.signal(syscall.SIGTERM, s.pid(standby))
 	s.loops[standby].says("late: command not found. This process only votes")
-	s.shows("regent doctor --measure 10ms", "(?s)with 1 standby.*every voter has a complete copy")
+	s.shows("regent doctor --measure 10ms", "(?s)with 1 standby.*every voter has a complete replica")
 	s.write("late", app)
 	s.shows("regent status", "(?s)2 standbys.*has the command ./late")
 	s.started(1)

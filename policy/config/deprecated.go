@@ -8,7 +8,7 @@ import (
 )
 
 // OverlapWarning is the warning about App.Overlap.
-const OverlapWarning = "takeover overlap acts as exclusive: the old instance stops before the new one starts"
+const OverlapWarning = "takeover overlap acts as exclusive: the old copy stops before the new one starts"
 
 func takeoverMode(a *App) field {
 	return oneOf(&a.Takeover, policy.Exclusive, policy.Never).before(func(d *decoder, v *tree.Value) {

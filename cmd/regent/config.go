@@ -168,7 +168,8 @@ func checkConfigs(files []string, merge, external bool, now time.Time) *configCh
 		}
 	}
 	if c.OK = c.errors == 0; !c.OK {
-		c.Rules, c.Apps = "", nil
+		c.Rules = ""
+		c.Apps = nil
 	}
 	return c
 }

@@ -28,7 +28,8 @@ func summarize(cfg *config.Config) (all []appSummary) {
 	for _, a := range cfg.Apps {
 		s := appSummary{App: a.Name, Data: a.Data, hasDisk: len(a.Mounts) > 0, lacksUser: len(a.Command) > 0 && a.User == ""}
 		if spec, distributed := cfg.Spec(a.Name); distributed {
-			s.Nodes, s.CopyEveryMS = spec.Groups, a.CopyEvery.Milliseconds()
+			s.Nodes = spec.Groups
+			s.CopyEveryMS = a.CopyEvery.Milliseconds()
 		} else if !a.Defined() {
 			continue // a part of another app, or the settings of one in Go
 		}

@@ -44,7 +44,8 @@ func (r CopyReport) WithAside(dirs []string) CopyReport {
 	if len(dirs) == 0 {
 		return r
 	}
-	r.Aside, r.AsideCount = dirs[0], len(dirs)
+	r.Aside = dirs[0]
+	r.AsideCount = len(dirs)
 	if rest := strings.Join(dirs[1:], ", "); rest == Shorten(rest) {
 		r.AsideRest = rest
 	}

@@ -17,7 +17,8 @@ func ReadOutline(name string) (o Outline, ok bool) {
 	}
 	o.Names = append([]string{name, systemd.Property[string](all, "Id")}, systemd.Property[[]string](all, "Names")...)
 	o.Env = systemd.Property[[]string](all, "Environment")
-	o.Commands, o.Before = commandsOf(all, "ExecStart"), commandsOf(all, "ExecStartPre")
+	o.Commands = commandsOf(all, "ExecStart")
+	o.Before = commandsOf(all, "ExecStartPre")
 	for _, entry := range systemd.Property[[][]any](all, "EnvironmentFiles") {
 		file, _ := entry[0].(string)
 		o.EnvFiles = append(o.EnvFiles, file)

@@ -334,7 +334,7 @@ $(COMPOSE_5):
 bin/debian-%:
 	rm -rf $@.part && mkdir -p $@.part && cd $@.part && apt-get download -q debootstrap && dpkg -x debootstrap_*.deb tool && \
 	DEBOOTSTRAP_DIR="$$PWD/tool/usr/share/debootstrap" tool/usr/sbin/debootstrap --variant=minbase \
-		--include=systemd,systemd-sysv,dbus,sudo,iproute2,nftables,iptables,procps,busybox-static,e2fsprogs,docker.io,docker-cli,docker-buildx,podman,rsync \
+		--include=systemd,systemd-sysv,dbus,sudo,curl,rpm,python3,iproute2,nftables,iptables,procps,busybox-static,e2fsprogs,docker.io,docker-cli,docker-buildx,podman,rsync \
 		$* root http://deb.debian.org/debian "$$PWD/tool/usr/share/debootstrap/scripts/sid"
 	mv $@.part/root $@ && rm -rf $@.part
 

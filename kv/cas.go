@@ -20,7 +20,6 @@ const (
 	writeMax   = 5 * time.Second       // limits a write if its context has no earlier deadline
 	busyPause  = 5 * time.Millisecond  // first pause while another write of the key is in progress; it doubles
 	stalePause = 20 * time.Millisecond // pause after an out-of-date leader has refused a write
-	probeKey   = "probe"
 )
 
 // CAS writes a record if its key's last revision is exactly w.Expect. The outcome is
@@ -93,15 +92,6 @@ func (s *Store) writeJSON(ctx context.Context, key string, record any, extra pol
 	}
 	_, outcome, err := s.CASKey(ctx, key, value, expect, "")
 	return outcome, err
-}
-
-// Probe writes to the key "probe". Only an acknowledged write proves that the store works: a stuck stream
-// can look healthy, and a leader that was cut off still answers reads. The returned revision is later than
-// every write that was acknowledged before the call.
-func (s *Store) Probe(ctx context.Context) (policy.Revision, error) {
-	value, _ := policy.EncodeJSON(object{"by": s.opts.Node, "v": policy.RecordVersion}) // can't fail
-	rev, _, err := s.write(ctx, s.records, probeKey, value, nil, "")
-	return rev, err
 }
 
 // through returns the client for the bucket's stream. If alt is true, the client uses the connection to

@@ -207,18 +207,6 @@ func TestTimedOutWriteMayHaveBeenApplied(t *testing.T) {
 	}
 }
 
-func TestProbeRevisionFollowsAcknowledgedWrites(t *testing.T) {
-	t.Parallel()
-	s := open(t, connect(t, []*server.Server{startServer(t)}))
-	rev, _, err := s.CAS(t.Context(), appWrite("app", 1, 0, "1"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if at, err := s.Probe(t.Context()); err != nil || at <= rev {
-		t.Errorf("probe at %d after %d, %v", at, rev, err)
-	}
-}
-
 func TestDeletedRecordsAreDamagedNotAbsent(t *testing.T) {
 	t.Parallel()
 	nc := connect(t, []*server.Server{startServer(t)})

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -50,6 +51,12 @@ func script(t *testing.T, nc *nats.Conn, subject string, answers ...string) *scr
 		t.Fatal(err)
 	}
 	return s
+}
+
+func (s *scripted) received() []*nats.Msg {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.requests)
 }
 
 // Each server reply to a write must map to the right outcome. The write goes to a server

@@ -1,0 +1,49 @@
+package kv
+
+import (
+	"context"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/policy"
+)
+
+const (
+	probeKey   = "probe"
+	probeAgain = time.Second // an unanswered probe is sent again after this time
+)
+
+// Probe writes to the key "probe". Only an acknowledged write proves that the store works: a stuck stream
+// can look healthy, and a leader that was cut off still answers reads. The returned revision is later than
+// every write that was acknowledged before the call.
+func (s *Store) Probe(ctx context.Context) (policy.Revision, error) {
+	ctx, cancel := context.WithTimeout(ctx, writeMax)
+	defer cancel()
+	value, _ := policy.EncodeJSON(object{"by": s.opts.Node, "v": policy.RecordVersion}) // can't fail
+	id := uuid.NewString()
+
+	// A leader that loses its office never answers, so a failover would wait for writeMax although the next leader works.
+	// A slow leader does answer, so no attempt is given up. The store applies only one of them, because they have one ID.
+	acknowledged := make(chan policy.Revision, 1)
+	again := func() {
+		if seq, err := s.records.publish(ctx, s.message(probeKey, value, nil, id)); err == nil {
+			async.Offer(acknowledged, policy.Revision(seq))
+			cancel()
+		}
+	}
+	go func() {
+		for async.Sleep(ctx, probeAgain) {
+			go again()
+		}
+	}()
+
+	rev, _, err := s.write(ctx, s.records, probeKey, value, nil, id)
+	select {
+	case later := <-acknowledged:
+		return later, nil
+	default:
+		return rev, err
+	}
+}

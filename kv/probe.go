@@ -24,8 +24,8 @@ func (s *Store) Probe(ctx context.Context) (policy.Revision, error) {
 	value, _ := policy.EncodeJSON(object{"by": s.opts.Node, "v": policy.RecordVersion}) // can't fail
 	id := uuid.NewString()
 
-	// A leader that loses its office never answers, so a failover would wait for writeMax although the next leader works.
-	// A slow leader does answer, so no attempt is given up. The store applies only one of them, because they have one ID.
+	// If the leader changes, nobody may answer the write, and a failover would wait for writeMax although the next leader works.
+	// A slow leader does answer, so the earlier attempts go on. The store applies only one of them, because they have one ID.
 	acknowledged := make(chan policy.Revision, 1)
 	again := func() {
 		if seq, err := s.records.publish(ctx, s.message(probeKey, value, nil, id)); err == nil {

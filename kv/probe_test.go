@@ -17,12 +17,11 @@ import (
 func TestProbeRevisionFollowsAcknowledgedWrites(t *testing.T) {
 	t.Parallel()
 	s := open(t, connect(t, []*server.Server{startServer(t)}))
-	rev, _, err := s.CAS(t.Context(), appWrite("app", 1, 0, "1"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if at, err := s.Probe(t.Context()); err != nil || at <= rev {
-		t.Errorf("probe at %d after %d, %v", at, rev, err)
+	for _, app := range []policy.App{"first", "second"} { // the second probe must not count as a repetition of the first
+		rev := put(t, s, appWrite(app, 1, 0, string(app)))
+		if at, err := s.Probe(t.Context()); err != nil || at <= rev {
+			t.Errorf("probe at %d after %d, %v", at, rev, err)
+		}
 	}
 }
 
@@ -30,6 +29,8 @@ func TestProbeOutlastsALostWrite(t *testing.T) {
 	t.Parallel()
 	const (
 		ack   = `{"stream":"KV_regent_test","seq":7}`
+		known = `{"stream":"KV_regent_test","seq":7,"duplicate":true}`
+		none  = `{"error":{"code":503,"err_code":10008,"description":"unavailable"}}`
 		twice = `{"error":{"code":409,"err_code":10158,"description":"duplicate message id is in process"}}`
 	)
 	tests := []struct {
@@ -42,7 +43,8 @@ func TestProbeOutlastsALostWrite(t *testing.T) {
 		sent    int
 	}{
 		{name: "acknowledged", answers: []string{ack}, rev: 7, sent: 1},
-		{name: "the next leader answers", answers: []string{"", "", ack}, rev: 7, took: 2 * time.Second, sent: 3},
+		{name: "the next leader answers", answers: []string{"", none, ack}, rev: 7, took: 2 * time.Second, sent: 3},
+		{name: "only the answer is lost", answers: []string{"", known}, rev: 7, took: time.Second, sent: 2},
 		{name: "the leader is slow", answers: []string{"", twice}, late: 3500 * time.Millisecond, rev: 7, took: 3500 * time.Millisecond, sent: 4},
 		{name: "nobody answers", answers: []string{""}, err: kv.ErrNoAnswer, took: 4500 * time.Millisecond, sent: 5},
 	}

@@ -157,10 +157,15 @@ func (w *World) instantFor(a *simNode, d *dataset, t *transfer) instant {
 		return instant{}
 	}
 	last := d.instant
-	isRecent := last.writer == d.writer && w.date().Sub(last.at) < d.every/2
+	ageMax := d.every / 2
+	if t.source.Round.ID != 0 {
+		ageMax = min(ageMax, appdata.RoundAge)
+	}
+	isRecent := last.writer == d.writer && w.date().Sub(last.at) < ageMax
 	if !isRecent || last.at <= d.dirs[a.index].stamp.Time || !d.isWritten() {
 		d.instant = instant{w.date(), t.content, d.writer}
 	}
+	w.noteInstant(d, t.source.Round)
 	return d.instant
 }
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
@@ -91,6 +92,15 @@ func (w *World) loseOwnerAtRest(how rest) {
 type typo struct {
 	in *dataset
 	content
+	savedAt policy.Time
+	isLate  bool // the move has got an instant from just before, which docs/limits.md allows
+}
+
+// noteInstant is called when a standby gets the dataset's latest instant.
+func (w *World) noteInstant(d *dataset, round appdata.Round) {
+	if t := &w.typo; t.in == d && round.ID != 0 && d.instant.at < t.savedAt && w.date().Sub(t.savedAt) < 2*time.Second {
+		t.isLate = true
+	}
 }
 
 func (w *World) hasTypo(a *simNode, app policy.App) bool {
@@ -106,12 +116,12 @@ func (w *World) saveTypo(m move) {
 	}
 	running := w.instanceOn(m.from, d.app)
 	w.writeData(running)
-	w.typo = typo{d, d.latest}
+	w.typo = typo{in: d, content: d.latest, savedAt: w.date()}
 	if w.settings.happens(0.5) {
 		w.command(pick(w.settings, m.standbys...), machine.Command{Verb: machine.VerbTakeover, App: d.app})
 	}
 	w.runUntil(w.now + 150*time.Second)
-	if running.gone {
+	if running.gone && !w.typo.isLate {
 		w.check.Fail("S3", "%s has stopped on %s after a typo", d.app, m.from.name)
 	}
 	w.typo = typo{}

@@ -124,7 +124,7 @@ func WithCopy(r Report, copied CopyReport, caution Caution) Report {
 // Works reports whether the node would do a round.
 func Works(r CopyReport) bool { return r.Every > 0 && r.Failure == "" }
 
-// Round asks each standby for a copy that begins from now on. The zero value asks for none.
+// Round asks each standby for a copy that begins from now on, with an instant that is at most [RoundAge] old. The zero value asks for none.
 type Round struct {
 	ID   int64 `json:"id"`
 	Last bool  `json:"last,omitempty"` // the app has ended, so the copy must be complete

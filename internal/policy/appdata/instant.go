@@ -9,6 +9,9 @@ import (
 // What does a standby do about instants? An instant is what the data would be after kill -9 at one moment.
 // Any other copy of a running app is blurred: its files are from different moments.
 
+// RoundAge is how old an instant may be for a [Round]. The last copy has to fetch all that has changed since.
+const RoundAge = 2 * time.Second
+
 // Caution is what decides whether a blurred copy is good enough.
 type Caution struct {
 	Database Database // the first one in the standby's directories

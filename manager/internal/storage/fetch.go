@@ -265,9 +265,6 @@ func (a *attempt) fetch(ctx context.Context, tried policy.Time, isLastTry bool) 
 	return got, nil
 }
 
-// roundAge is how old an instant may be for a move. The last copy has to fetch all that has changed since.
-const roundAge = 2 * time.Second
-
 // wish adds the wish for an instant to a request.
 func (a *attempt) wish(ctx context.Context, r *dircopy.Request, tried policy.Time, isLastTry bool, got *fetching) error {
 	_, own, err := a.see(ctx)
@@ -279,7 +276,7 @@ func (a *attempt) wish(ctx context.Context, r *dircopy.Request, tried policy.Tim
 	a.mu.Unlock()
 	r.Wish = &dircopy.Wish{After: max(tried, own.Copy.Made)}
 	if a.source.Round.ID != 0 && tried == 0 {
-		r.Wish.Within = policy.Duration(roundAge)
+		r.Wish.Within = policy.Duration(appdata.RoundAge)
 	}
 	// A standby without an instant commits what it gets, so that the next try has less to fetch.
 	r.OnlyInstant = keeps || own.Copy.Instant && !isLastTry

@@ -239,6 +239,9 @@ func (w *World) getAheadBlurred(a, withInstant *simNode, d *dataset) {
 	dir := d.dirs[a.index]
 	dir.blurred, dir.stamp.Instant = true, false // as after a move that has failed
 	a.copyFault, withInstant.copyFault = instantsFail, allCopiesFail
+	if t := a.stampers[d.app].transfer; t != nil { // it would bring the very instant that the other standby has
+		t.instant = instant{}
+	}
 	w.runUntil(w.now + copyEveryMax + 2*lookMax)
 	withInstant.copyFault = noCopyFails
 	w.Stats.BlurredAhead++

@@ -96,7 +96,8 @@ type typo struct {
 	isLate  bool // the move has got an instant from just before, which docs/limits.md allows
 }
 
-// noteInstant is called when a standby gets the dataset's latest instant.
+// noteInstant is called when a standby gets the dataset's latest instant. The 2 s are the manual's promise, and not
+// appdata.RoundAge, so that a longer age fails the check.
 func (w *World) noteInstant(d *dataset, round appdata.Round) {
 	if t := &w.typo; t.in == d && round.ID != 0 && d.instant.at < t.savedAt && w.date().Sub(t.savedAt) < 2*time.Second {
 		t.isLate = true

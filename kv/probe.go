@@ -10,10 +10,11 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-const (
-	probeKey   = "probe"
-	probeAgain = time.Second // an unanswered probe is sent again after this time
-)
+const probeKey = "probe"
+
+// probeAgain is the time after which an unanswered probe is sent again. A store that works answers far sooner,
+// and a failover waits at most this long after a new leader has begun.
+const probeAgain = time.Second
 
 // Probe writes to the key "probe". Only an acknowledged write proves that the store works: a stuck stream
 // can look healthy, and a leader that was cut off still answers reads. The returned revision is later than

@@ -499,6 +499,12 @@ var packageTeeth = []tooth{
 	{name: "package kv: a leader counts as busy for ever", pkg: "kv", by: "TestWatchDoesNotTrustASilentLeaderForEver", edits: []edit{
 		{"policy/leader.go", "sendsChanges && silent <= 12*check", "sendsChanges"},
 	}},
+	{name: "package kv: a probe that nobody answers is sent only once", pkg: "kv", by: "TestProbeOutlastsALostWrite", edits: []edit{
+		{"kv/probe.go", "go again()", "_ = again"},
+	}},
+	{name: "package kv: the store applies each repetition of a probe", pkg: "kv", by: "TestProbeOutlastsALostWrite", edits: []edit{
+		{"kv/probe.go", "s.message(probeKey, value, nil, id)", "s.message(probeKey, value, nil, uuid.NewString())"},
+	}},
 	{name: "package policy: another text under the digest", pkg: "policy", by: "TestDigestIsStableAcrossVersions", edits: []edit{
 		{"policy/specrecord.go", "cluster %s\\nvoters", "cluster: %s\\nvoters"},
 	}},

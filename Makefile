@@ -215,7 +215,7 @@ sim: ## a long simulation; a failure prints how to replay it
 	go test ./tests/sim/schedule -v -count=1 -timeout 0 -years=100
 	go test ./tests/sim/data -v -count=1 -timeout 0 -seeds=20000
 
-# Takes about five minutes. APPS=10000 takes more than half an hour, and needs at least 20 GB.
+# Takes five to ten minutes, and up to 18 GB. APPS=10000 takes more than half an hour, and needs at least 20 GB.
 APPS ?= 3000
 sim-large: ## 100 nodes and 3,000 apps, with the cost of a step
 	GOGC=50 GOMEMLIMIT=18GiB go test ./tests/sim -run TestLargeCluster -v -count=1 -timeout 0 -nodes=100 -apps=$(APPS) -from=$(FROM)

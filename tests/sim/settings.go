@@ -93,14 +93,21 @@ type typo struct {
 	in *dataset
 	content
 	savedAt policy.Time
-	isLate  bool // the move has got an instant from just before, which docs/limits.md allows
+	writer  *run
+	lateIn  int64 // the last round before the writer's end, if it got an instant from just before the typo, as docs/limits.md allows
 }
 
 // noteInstant is called when a standby gets the dataset's latest instant. The 2 s are the manual's promise, and not
 // appdata.RoundAge, so that a longer age fails the check.
 func (w *World) noteInstant(d *dataset, round appdata.Round) {
-	if t := &w.typo; t.in == d && round.ID != 0 && d.instant.at < t.savedAt && w.date().Sub(t.savedAt) < 2*time.Second {
-		t.isLate = true
+	t := &w.typo
+	if t.in != d || round.ID == 0 || t.writer.gone {
+		return
+	}
+	if d.instant.at < t.savedAt && w.date().Sub(t.savedAt) < 2*time.Second {
+		t.lateIn = round.ID
+	} else if round.ID != t.lateIn {
+		t.lateIn = 0
 	}
 }
 
@@ -117,12 +124,12 @@ func (w *World) saveTypo(m move) {
 	}
 	running := w.instanceOn(m.from, d.app)
 	w.writeData(running)
-	w.typo = typo{in: d, content: d.latest, savedAt: w.date()}
+	w.typo = typo{in: d, content: d.latest, savedAt: w.date(), writer: running}
 	if w.settings.happens(0.5) {
 		w.command(pick(w.settings, m.standbys...), machine.Command{Verb: machine.VerbTakeover, App: d.app})
 	}
 	w.runUntil(w.now + 150*time.Second)
-	if running.gone && !w.typo.isLate {
+	if running.gone && w.typo.lateIn == 0 {
 		w.check.Fail("S3", "%s has stopped on %s after a typo", d.app, m.from.name)
 	}
 	w.typo = typo{}

@@ -58,9 +58,9 @@ func Main(connect Connect) {
 	}
 	// The node handles these signals, and tells the warden when to end.
 	signal.Ignore(syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGPIPE, syscall.SIGTSTP)
-	// A warden mostly waits and keeps very little data.
+	// A warden mostly waits and keeps very little data. It has no memory limit: at that limit, it would collect garbage
+	// without a pause, just when a failover needs the CPU. And the program around it may be of any size.
 	runtime.GOMAXPROCS(2)
-	debug.SetMemoryLimit(10 << 20)
 	debug.SetGCPercent(30)
 	samehost.FindCgroupTrees()
 	time.AfterFunc(3*time.Second, samehost.Shrink) // by then the warden has usually connected

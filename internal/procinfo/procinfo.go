@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"math"
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
@@ -69,9 +68,9 @@ func PIDsIn(path string) (pids []int) {
 
 // Children returns the children of all threads of a process.
 func Children(parent int) (pids []int) {
-	lists, _ := filepath.Glob(procFile(parent, "task/*/children")) // the pattern is valid
-	for _, list := range lists {
-		pids = append(pids, PIDsIn(list)...)
+	threads, _ := Threads(parent) // filepath.Glob would also list each thread's directory, which costs the kernel much more
+	for _, thread := range threads {
+		pids = append(pids, PIDsIn(procFile(parent, "task/"+strconv.Itoa(thread)+"/children"))...)
 	}
 	return pids
 }

@@ -29,6 +29,10 @@ const (
 	cautiousQueueing = 8 * time.Millisecond
 	cautiousFor      = 2 * time.Minute
 
+	// The short queue may be this node's own. The path that keeps it full then never stalls, but the others do.
+	// It must make room before their TCP tries again, so a shorter silence counts here.
+	starving = stall / 2
+
 	// A window starts anew after this many round trips. The queue then drains, and so a sender that has begun behind
 	// the queue of another one sees the empty path.
 	tripsPerCycle = 200
@@ -36,8 +40,9 @@ const (
 
 // Window is for all bytes from one node to another. The zero value is ready. Times count from any fixed moment.
 type Window struct {
-	extra   float64 // bytes above Least
-	flying  int     // sent, and not yet confirmed
+	extra   float64       // bytes above Least
+	flying  int           // sent, and not yet confirmed
+	movedAt time.Duration // the last confirmation, or the first message after a rest
 	cycleAt time.Duration
 	path    path
 }
@@ -58,8 +63,20 @@ func (w *Window) Piece(now time.Duration, others int) int {
 // Busy reports whether bytes are on their way.
 func (w *Window) Busy() bool { return w.flying > 0 }
 
+// Consider makes this window cautious if the window of another node starves.
+func (w *Window) Consider(other *Window, now time.Duration) {
+	if other.Busy() && other.path.known && now-other.movedAt >= 2*other.path.base+starving {
+		w.path.stalled(now)
+	}
+}
+
 // Sent counts a message.
-func (w *Window) Sent(bytes int) { w.flying += bytes }
+func (w *Window) Sent(bytes int, now time.Duration) {
+	if !w.Busy() {
+		w.movedAt = now
+	}
+	w.flying += bytes
+}
 
 // Abandoned is for a message that nobody will confirm.
 func (w *Window) Abandoned(bytes int) { w.flying -= bytes }
@@ -70,6 +87,7 @@ func (w *Window) Confirmed(bytes int, sent, now time.Duration) {
 	w.path.measure(trip, now)
 	used := 2*w.flying >= w.size() // otherwise a quick answer says nothing about a full window
 	w.flying -= bytes
+	w.movedAt = now
 
 	// In one round trip, the window grows or shrinks by up to a half.
 	aim := w.path.aim()
@@ -116,12 +134,14 @@ func (p *path) hasQueue(now time.Duration) bool {
 
 func (p *path) cycle() time.Duration { return tripsPerCycle * p.usualAim() }
 
+func (p *path) stalled(now time.Duration) { p.cautious, p.stalledAt = true, now }
+
 func (p *path) measure(trip, now time.Duration) {
 	if !p.known || trip < p.base {
 		p.known, p.base = true, trip
 	}
 	if trip >= repairTrips*p.base+stall {
-		p.cautious, p.stalledAt = true, now
+		p.stalled(now)
 	} else if now-p.stalledAt > cautiousFor {
 		p.cautious = false
 	}

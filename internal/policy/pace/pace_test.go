@@ -48,7 +48,7 @@ func (l *link) run(d time.Duration) (longest time.Duration, all, slowest int) {
 	for end := l.now + d; l.now < end; {
 		for i, w := range l.senders {
 			for n := w.Piece(l.now, 0); n > 0; n = w.Piece(l.now, 0) {
-				w.Sent(n)
+				w.Sent(n, l.now)
 				l.freeAt = max(l.freeAt, l.now) + time.Duration(n)*time.Second/time.Duration(l.rate)
 				l.messages = append(l.messages, message{i, n, l.now, l.freeAt + l.trip + l.repair(n)})
 			}
@@ -117,6 +117,40 @@ func TestQueueIsShorterForAWhileAfterAStall(t *testing.T) {
 	}
 }
 
+func TestQueueIsShorterIfAnotherPathStarves(t *testing.T) {
+	for _, c := range []struct {
+		name    string
+		trip    time.Duration // of the other path
+		waits   bool          // for a confirmation
+		silence time.Duration
+		starves bool
+	}{
+		{"near, before TCP tries again", ms, true, 150 * ms, true},
+		{"far, before TCP tries again", 70 * ms, true, 250 * ms, true},
+		{"behind a usual queue", ms, true, 2 * queueing, false},
+		{"far, while TCP repairs two losses", 70 * ms, true, 175 * ms, false},
+		{"idle", ms, false, time.Minute, false},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			var filler, other Window
+			other.Sent(500, 0)
+			other.Confirmed(500, 0, c.trip)
+			l := link{rate: tenMbit, trip: ms, senders: []*Window{&filler}}
+			l.run(2 * time.Minute)
+			if c.waits {
+				other.Sent(500, l.now-c.silence)
+				other.Sent(500, l.now) // more bytes are no progress
+			}
+			filler.Consider(&other, l.now)
+			l.run(time.Second)
+			longest, all, _ := l.run(time.Minute)
+			if short := longest <= 17*ms; short != c.starves || all < tenMbit*9/10 {
+				t.Errorf("the queue is %v long, and carries %d B/s", longest, all)
+			}
+		})
+	}
+}
+
 func TestLostPacketsAreNoQueue(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	l := link{rate: 10 * tenMbit, trip: 70 * ms, senders: []*Window{{}}}
@@ -138,7 +172,7 @@ func TestLostPacketsAreNoQueue(t *testing.T) {
 func TestTrickleEarnsNoBurst(t *testing.T) {
 	var w Window
 	for now := ms; now < 5*time.Second; now += ms {
-		w.Sent(500)
+		w.Sent(500, now)
 		w.Confirmed(500, now-ms, now)
 	}
 	if w.size() != Least {
@@ -148,7 +182,7 @@ func TestTrickleEarnsNoBurst(t *testing.T) {
 
 func TestWindowsShareTheLimit(t *testing.T) {
 	w := Window{extra: Most - Least}
-	w.Sent(Most / 2)
+	w.Sent(Most/2, 0)
 	if alone, shared := w.Piece(0, 0), w.Piece(0, 1); alone == 0 || shared != 0 {
 		t.Errorf("with half of the limit on its way, a window allows %d bytes alone, and %d beside another", alone, shared)
 	}

@@ -97,7 +97,7 @@ func (e *Endpoint) next(m *nats.Msg, payloadMax int) bool {
 	for i, p := range e.pipes {
 		piece := 0
 		if p.out.Len() > 0 {
-			piece = min(p.peer.window.Piece(now, e.busyBeside(p.peer)), payloadMax)
+			piece = min(e.piece(p.peer, now), payloadMax)
 		}
 		f, due := p.next(piece, now)
 		if !due {
@@ -119,12 +119,14 @@ func (e *Endpoint) next(m *nats.Msg, payloadMax int) bool {
 	return false
 }
 
-// busyBeside counts the other peers to which bytes are on their way.
-func (e *Endpoint) busyBeside(this *peer) (n int) {
+// piece returns how many bytes a peer may get now, beside the others to which bytes are on their way.
+func (e *Endpoint) piece(this *peer, now time.Duration) int {
+	others := 0
 	for _, other := range e.peers {
 		if other != this && other.window.Busy() {
-			n++
+			others++
+			this.window.Consider(&other.window, now)
 		}
 	}
-	return n
+	return this.window.Piece(now, others)
 }

@@ -79,7 +79,7 @@ func (p *pipe) next(piece int, now time.Duration) (f frame, due bool) {
 		f.payload = p.out.Next(piece)
 		p.sent += uint64(len(f.payload))
 		p.flights = append(p.flights, flight{len(f.payload), p.sent, now})
-		p.peer.window.Sent(len(f.payload))
+		p.peer.window.Sent(len(f.payload), now)
 		p.changed.Broadcast()
 	case p.state == ended || !p.owes:
 		return f, false

@@ -219,8 +219,13 @@ func expectIdle(t *testing.T, endpoints ...*Endpoint) {
 	t.Helper()
 	for _, e := range endpoints {
 		e.mu.Lock()
-		if len(e.pipes) > 0 || e.busyBeside(nil) > 0 {
-			t.Errorf("%s still has %d pipes and %d busy windows", e.settings.Self, len(e.pipes), e.busyBeside(nil))
+		if len(e.pipes) > 0 {
+			t.Errorf("%s still has %d pipes", e.settings.Self, len(e.pipes))
+		}
+		for name, p := range e.peers {
+			if p.window.Busy() {
+				t.Errorf("%s still has bytes on their way to %s", e.settings.Self, name)
+			}
 		}
 		e.mu.Unlock()
 	}

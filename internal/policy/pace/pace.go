@@ -63,7 +63,7 @@ func (w *Window) Piece(now time.Duration, others int) int {
 // Busy reports whether bytes are on their way.
 func (w *Window) Busy() bool { return w.flying > 0 }
 
-// Consider makes this window cautious if the window of another node starves.
+// Consider makes this window cautious if the window of another node starves. A path without a first round trip may just be long.
 func (w *Window) Consider(other *Window, now time.Duration) {
 	if other.Busy() && other.path.known && now-other.movedAt >= 2*other.path.base+starving {
 		w.path.stalled(now)

@@ -151,6 +151,19 @@ func TestQueueIsShorterIfAnotherPathStarves(t *testing.T) {
 	}
 }
 
+func TestSteadyCopiesDoNotStarve(t *testing.T) {
+	var a, b Window
+	l := link{rate: tenMbit, trip: ms, senders: []*Window{&a, &b}}
+	for range 20 {
+		l.run(time.Second)
+		a.Consider(&b, l.now)
+		b.Consider(&a, l.now)
+	}
+	if longest, _, _ := l.run(time.Minute); longest < queueing/2 {
+		t.Errorf("the queue is only %v long", longest)
+	}
+}
+
 func TestLostPacketsAreNoQueue(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	l := link{rate: 10 * tenMbit, trip: 70 * ms, senders: []*Window{{}}}

@@ -58,7 +58,7 @@ func Main(connect Connect) {
 	}
 	// The node handles these signals, and tells the warden when to end.
 	signal.Ignore(syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGPIPE, syscall.SIGTSTP)
-	// A warden mostly waits and keeps very little data. It has no memory limit: at that limit, it would collect garbage
+	// A warden mostly waits and keeps very little data. It has no memory limit: at a limit, it would collect garbage
 	// without a pause, just when a failover needs the CPU. And the program around it may be of any size.
 	runtime.GOMAXPROCS(2)
 	debug.SetGCPercent(30)

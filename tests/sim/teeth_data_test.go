@@ -65,4 +65,7 @@ var dataTeeth = []tooth{
 	{name: "data: a new owner trusts its read", by: "TestAnOldAnswerOfTheStoreStampsNothing", pkg: "manager/internal/storage", edits: []edit{
 		{"manager/internal/storage/owner.go", "return e.Since == e.Start", "return false"},
 	}},
+	{name: "data: the record of the final stamp gets only one try", by: "TestTheFinalStampOutlastsAnElection", pkg: "manager/internal/storage", edits: []edit{
+		{"manager/internal/storage/owner.go", "time.Since(began) >= requestMax", "time.Since(began) >= 0"},
+	}},
 }

@@ -264,7 +264,8 @@ const (
 	idle                    // stamp a job's directories if that is due, and if they and the record are as its last run has left them
 )
 
-// refresh returns the trouble with the directories. If the store fails, a later call tries again.
+// refresh returns the trouble with the directories. If the store fails, a later call tries again. No call follows the app's
+// end, so then the store's failure is a trouble too.
 func (o *owner) refresh(ctx context.Context, dirs []Dir, why occasion) error {
 	due := why == ended || time.Since(o.last) >= interval(dirs)-lookEvery/2
 	if why == idle && (!due || !o.isLastOwner(ctx)) {
@@ -281,16 +282,34 @@ func (o *owner) refresh(ctx context.Context, dirs []Dir, why occasion) error {
 			dir.close()
 		}
 	}
-	if o.unsaved = o.unsaved || due; o.unsaved { // the store may have lost the record
-		stored, err := o.read(ctx, o.app)
-		if err == nil && (why == running || stored.Accepted == "") {
-			err = o.save(ctx, stored)
-		}
-		if err != nil {
+	o.unsaved = o.unsaved || due // the store may have lost the record
+	if why == ended {
+		return cmp.Or(unusable, o.troubled, o.recordEnd(ctx))
+	}
+	if o.unsaved {
+		if err := o.record(ctx, why); err != nil {
 			o.Log.Debug("the store has not taken a stamp", "app", string(o.app), "cause", err)
 		}
 	}
 	return cmp.Or(unusable, o.troubled)
+}
+
+func (o *owner) record(ctx context.Context, why occasion) error {
+	stored, err := o.read(ctx, o.app)
+	if err != nil || why != running && stored.Accepted != "" {
+		return err
+	}
+	return o.save(ctx, stored)
+}
+
+// recordEnd outlasts an election, because no copy is complete without that record. It soon gives up, because a restart may wait.
+func (o *owner) recordEnd(ctx context.Context) error {
+	for began := time.Now(); ; {
+		err := o.record(ctx, ended)
+		if !errors.Is(err, errStore) || time.Since(began) >= requestMax || !async.Sleep(ctx, retryPause) {
+			return err
+		}
+	}
 }
 
 func (o *owner) isLastOwner(ctx context.Context) bool {

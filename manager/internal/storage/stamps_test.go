@@ -208,6 +208,36 @@ func TestTheOwnerRepairsItsStampAndItsRecord(t *testing.T) {
 	})
 }
 
+func TestTheFinalStampOutlastsAnElection(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		stop := s.host("a@h").start()
+		s.locked(func() { s.down = true })
+		time.AfterFunc(time.Second, func() { s.locked(func() { s.down = false }) })
+		stop()
+		if e := s.stored.Dirs["/srv/db"]; e.Final == 0 {
+			t.Errorf("the record has no final stamp: %+v", e)
+		}
+	})
+}
+
+func TestAFinalStampWithoutAStoreIsSoonGivenUpAndLogged(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		var log strings.Builder
+		a := s.host("a@h")
+		a.Log = slog.New(slog.NewTextHandler(&log, nil))
+		stop := a.start()
+		s.locked(func() { s.down = true })
+		began := time.Now()
+		stop()
+		if took := time.Since(began); took > 3*time.Second {
+			t.Errorf("the end took %v", took)
+		}
+		if !strings.Contains(log.String(), "no final stamp") || !strings.Contains(log.String(), "no quorum") {
+			t.Errorf("the log has %q", log.String())
+		}
+	})
+}
+
 func TestARestartNeedsNoStore(t *testing.T) {
 	inSite(t, func(t *testing.T, s *site) {
 		a := s.host("a@h")

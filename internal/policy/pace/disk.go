@@ -37,6 +37,7 @@ func (d *Disk) BeginsSync(now time.Duration) bool {
 func (d *Disk) Synced(now time.Duration) {
 	took := max(now-d.began, time.Millisecond)
 	fits := d.syncing * syncAim.Milliseconds() / took.Milliseconds()
+	fits = min(fits, 2*d.portion()) // a throttled disk allows short bursts, so one quick sync proves little
 	d.extra = min(max(fits, portionMin), portionMax) - portionMin
 	d.syncing = 0
 	if d.isSlow() {

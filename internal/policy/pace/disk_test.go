@@ -31,6 +31,17 @@ func TestDiskLeavesTimeForTheStore(t *testing.T) {
 	}
 }
 
+func TestOneQuickSyncMakesNoFastDisk(t *testing.T) {
+	var d Disk
+	d.Wrote(portionMin)
+	d.BeginsSync(0)
+	d.Synced(15 * ms)
+	d.Wrote(2 * portionMin)
+	if !d.Pauses() {
+		t.Errorf("the writer may go on until it has written %d bytes", d.portion())
+	}
+}
+
 func TestAnotherWriterDoesNotProlongAPause(t *testing.T) {
 	var d Disk
 	d.Wrote(portionMin)

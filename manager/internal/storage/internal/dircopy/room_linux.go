@@ -82,7 +82,7 @@ func orFull(err error) error {
 
 // guardDisk returns when rsync has ended, or must end. It pauses rsync while the disk is behind.
 func guardDisk(ctx context.Context, d dir, p *process, inPlace bool) (err error) {
-	ticker := time.NewTicker(3 * time.Millisecond) // rsync writes less than a portion in that time
+	ticker := time.NewTicker(3 * time.Millisecond) // on a fast or busy machine, rsync may write several portions before it pauses
 	defer ticker.Stop()
 	var syncing chan error
 	defer func() {

@@ -16,6 +16,7 @@ var releases = map[string]string{
 	"0.3.0": "edc83e0f37b21b7d59fad49880b1a59e4dbdd569",
 	"0.4.0": "8b30b1c2b46d27c29d3159598a17303942c0eb90",
 	"0.5.0": "4e9b9b723bf32635066b988478c0df0934ac33ae",
+	"0.6.0": "8dfd88ee73ae804ce614ff03e74ee7f5914c67ea",
 }
 
 const root = "../.."

@@ -42,6 +42,20 @@ func TestOneQuickSyncMakesNoFastDisk(t *testing.T) {
 	}
 }
 
+func TestThePortionDoublesWithEachQuickSync(t *testing.T) {
+	var d Disk
+	for _, want := range []int64{2 << 20, 4 << 20, 8 << 20, 8 << 20} {
+		d.Wrote(d.portion())
+		if !d.BeginsSync(d.restsUntil) {
+			t.Fatalf("a portion of %d bytes begins no sync", d.portion())
+		}
+		d.Synced(d.began + ms)
+		if d.portion() != want {
+			t.Fatalf("the portion is %d bytes, want %d", d.portion(), want)
+		}
+	}
+}
+
 func TestAnotherWriterDoesNotProlongAPause(t *testing.T) {
 	var d Disk
 	d.Wrote(portionMin)

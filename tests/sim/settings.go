@@ -52,8 +52,9 @@ func (a *simNode) noteVerdicts(events []machine.Input) {
 
 // differsOn reports whether a node has said so of a member of the app's group.
 func (w *World) differsOn(n node.Name, app policy.App) bool {
+	differs := w.nodeOf(n).differs
 	return slices.ContainsFunc(w.Knobs.Specs, func(s *policy.Spec) bool {
-		return w.nodeOf(n).differs[s.App] && !w.Knobs.isJob(s.App) && w.Knobs.headOf(s.App) == app
+		return differs[s.App] && !w.Knobs.isJob(s.App) && w.Knobs.headOf(s.App) == app
 	})
 }
 

@@ -32,7 +32,17 @@ type Survey struct {
 	Storage map[policy.App]string     `json:"storage,omitempty"` // the data that an app's keys fail to name
 	Heirs   map[policy.App]policy.App `json:"heirs,omitempty"`   // for a dropped app, the new app that names its data
 
+	// Refusals says why "regent apply" must not go on. Each text has the cause, and after the first full stop the way out.
+	Refusals map[policy.App][]string `json:"refusals,omitempty"`
+
 	Copies map[policy.App][]string `json:"copies,omitempty"` // the warnings for each app with the key copy_every; a list may be empty, but not nil
+}
+
+// Refuse adds to the Refusals.
+func (s *Survey) Refuse(app policy.App, texts ...string) {
+	if len(texts) > 0 {
+		s.Refusals = put(s.Refusals, app, append(s.Refusals[app], texts...))
+	}
 }
 
 // RunningUnit is a unit of the files that runs without regent.

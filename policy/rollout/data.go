@@ -3,12 +3,27 @@ package rollout
 // Would a change lose data?
 
 import (
+	"maps"
 	"slices"
+	"strings"
 
 	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
 )
+
+// refuseAsNodesDo passes on what only a node can see on its machine. Nodes that say the same share one refusal.
+func (p *planner) refuseAsNodesDo() {
+	for _, n := range p.nodes {
+		for _, app := range slices.Sorted(maps.Keys(n.Refusals)) {
+			for _, text := range n.Refusals[app] {
+				alike := p.where(func(o Node) bool { return slices.Contains(o.Refusals[app], text) })
+				cause, wayOut, _ := strings.Cut(text, ". ")
+				p.refuse(wayOut, "%s on %s: %s", app, join(alike), cause)
+			}
+		}
+	}
+}
 
 func (p *planner) refuseLosses() {
 	for _, s := range p.wanted {

@@ -436,7 +436,7 @@ func ClearText(nc *nats.Conn) string {
 	}
 	addr := nc.ConnectedAddr()
 	there, _, err := net.SplitHostPort(addr)
-	if err != nil || net.ParseIP(there).IsLoopback() {
+	if err != nil || net.ParseIP(there).IsLoopback() || isOwnAddress(net.ParseIP(there)) {
 		return "" // this machine, or the server runs in this process
 	}
 	if here, _, err := net.SplitHostPort(nc.LocalAddr()); err == nil && here == there {

@@ -105,6 +105,7 @@ func (c *client) statusEvenWithoutNodes(ctx context.Context) (*status.Document, 
 	if !c.onVoters() && c.who.Role == "" {
 		go func() {
 			if doc := c.remote().StatusFromStore(ctx); doc != nil && len(c.remote().AllNodes(ctx)) == 0 && ctx.Err() == nil {
+				doc.OpenServer = bus.ClearText(c.nc) != "" && c.conn.NeedsNoLogin(ctx)
 				fromStore <- doc
 				cancel()
 			}

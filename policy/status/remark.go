@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
 )
 
@@ -53,6 +54,8 @@ const (
 	RemarkLoginExpires       RemarkKind = "login_expires"       // the node's login for NATS expires within two weeks
 	RemarkCertificateExpires RemarkKind = "certificate_expires" // a certificate in a file of the node expires within two weeks
 	RemarkServerCertificate  RemarkKind = "server_certificate"  // the certificate of a NATS server expires within two weeks
+
+	RemarkOpenServer RemarkKind = "open_server" // an external NATS on another machine has neither TLS nor a login
 )
 
 // IsTrouble reports whether the remark describes the present. The others describe a past event.
@@ -122,4 +125,19 @@ func (d *Document) RemarkLines(fits func(Node, Remark) bool) (lines []string) {
 // KilledText returns the text of a RemarkKilled.
 func KilledText(cause error) string {
 	return fmt.Sprintf("it was killed in a planned stop, and may have lost unsaved data: %v", cause)
+}
+
+const (
+	openServerCause  = "the external NATS has neither TLS nor a login, so anybody on the network can control the cluster"
+	openServerAdvice = "Give its servers a login. First read docs/nats.md, If your servers already have streams"
+)
+
+// OpenServerText is the text of a RemarkOpenServer.
+const OpenServerText = openServerCause + ". " + openServerAdvice
+
+// openServer covers a cluster that has only candidates of "regent run", and so no node that could make the remark.
+func (f *finder) openServer() {
+	if f.OpenServer {
+		f.add(trouble.Trouble{Kind: trouble.OpenServer, Text: openServerCause, Advice: openServerAdvice})
+	}
 }

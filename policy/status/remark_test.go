@@ -44,3 +44,14 @@ func TestNoticesAboutDRBDHideNoTrouble(t *testing.T) {
 		t.Errorf("got %v", shown)
 	}
 }
+
+func TestAnOpenServerFailsTheCheck(t *testing.T) {
+	said := Remarks{{Kind: RemarkOpenServer, Text: OpenServerText}}
+	withNodes := Document{Quorum: Quorum{OK: true}, Nodes: []Node{{Name: "n@a", Remarks: said}, {Name: "n@b", Remarks: said}}}
+	withoutNodes := Document{Quorum: Quorum{OK: true}, OpenServer: true}
+	for want, d := range map[string]Document{"regent on n@a, n@b: " + OpenServerText: withNodes, OpenServerText: withoutNodes} {
+		if v := d.Check(); v.Level != Degraded || !slices.Equal(v.Reasons, []string{want}) {
+			t.Errorf("got %+v, want %q", v, want)
+		}
+	}
+}

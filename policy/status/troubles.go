@@ -40,6 +40,7 @@ func (d *Document) clusterTroubles() trouble.List {
 	f.leases()
 	f.versions()
 	f.logins()
+	f.openServer()
 	return f.found
 }
 

@@ -42,9 +42,14 @@ func (c *cluster) watchClient(name string) *allwell.Watcher {
 			return "", errors.New("regent is not meant to serve this client")
 		}
 		out, err := exec.CommandContext(ctx, "nsenter", args...).CombinedOutput() // on the host's thread, it would block the clients
+		if onlyOpenServers.Match(out) { // the external servers of these tests have no logins
+			return string(out), nil
+		}
 		return string(out), err
 	})
 }
+
+var onlyOpenServers = regexp.MustCompile(`^(?:(?:regent: warning|hint): .*\n)*.*neither TLS nor a login.*\n(?:notice: .*\n)*regent: status: the cluster is degraded\n$`)
 
 // says repeats a command until it succeeds and its output matches.
 func (c *cluster) says(pattern string, args ...string) {

@@ -31,7 +31,7 @@ var ownTexts = []string{
 }
 
 // ownRemarks are the remarks whose texts have only names, paths and dates.
-var ownRemarks = []status.RemarkKind{status.RemarkMount, status.RemarkAdopting, status.RemarkLoginExpires, status.RemarkCertificateExpires, status.RemarkServerCertificate}
+var ownRemarks = []status.RemarkKind{status.RemarkMount, status.RemarkAdopting, status.RemarkLoginExpires, status.RemarkCertificateExpires, status.RemarkServerCertificate, status.RemarkOpenServer}
 
 // publicSettings are the texts of a configuration that are names, addresses, paths or words of regent. A report
 // leaves out the text of every other key, whatever its type. Numbers and the names in mappings stay.

@@ -105,6 +105,7 @@ const (
 	LoginExpires       Kind = "login_expires"
 	CertificateExpires Kind = "certificate_expires"
 	ServerCertificate  Kind = "server_certificate"
+	OpenServer         Kind = "open_server"
 )
 
 // Row declares a kind.
@@ -208,6 +209,7 @@ var Table = []Row{
 	{Kind: LoginExpires, Level: Degraded, Topic: "login of {node}", Meaning: "the login of a node for NATS expires within two weeks"},
 	{Kind: CertificateExpires, Level: Degraded, Topic: "certificates of {node}", Meaning: "a certificate in a node's files expires within two weeks"},
 	{Kind: ServerCertificate, Level: Degraded, Topic: "certificates", Meaning: "the certificate of a NATS server expires within two weeks"},
+	{Kind: OpenServer, Level: Degraded, Fails: true, Topic: "access to NATS", Meaning: "an external NATS on another machine has neither TLS nor a login"},
 	{Kind: OtherRemark, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "a newer node reports something that this version does not know"},
 }
 

@@ -196,6 +196,7 @@ var examples = map[trouble.Kind]func(cluster){
 	trouble.LoginExpires:       nodeRemark(status.RemarkLoginExpires),
 	trouble.CertificateExpires: nodeRemark(status.RemarkCertificateExpires),
 	trouble.ServerCertificate:  nodeRemark(status.RemarkServerCertificate),
+	trouble.OpenServer:         nodeRemark(status.RemarkOpenServer),
 
 	trouble.OtherRemark: remark("of_a_newer_node"),
 }

@@ -18,7 +18,7 @@ func TestDisksInTrouble(t *testing.T) {
 	t.Parallel()
 	m := alone(t, `db: {command: [sleep, infinity], restart: {max: 99, backoff: 0s}, mount: {device: /dev/disk/by-id/db, path: /srv/db, disposable: true}}
 		backup: {command: [touch, /srv/backup/ran, /run/ran], schedule: "@yearly", mount: {device: /dev/disk/by-id/backup, path: /srv/backup}}`)
-	disk := m.attach(t, newImage(t, "mkfs.ext4", "-e", "remount-ro", "-N", "64"), "db")
+	disk := m.attach(t, newImage(t, "mkfs.ext4", "-e", "continue", "-N", "64"), "db")
 	backup := m.attach(t, newImage(t, "mkfs.ext4"), "backup")
 	m.asRoot(t, "systemctl start regent")
 	m.awaits(t, property("StatusText"), "runs no app")

@@ -94,12 +94,16 @@ func (v volume) emptyCache() error {
 }
 
 // flushMetadata writes the blocks that ext4 leaves in the cache of the device. A shutdown does not discard them, so
-// the kernel would write them seconds later.
-func (v volume) flushMetadata() error {
+// the kernel would write them seconds later. It reports whether that has worked, and logs a failure.
+func (v volume) flushMetadata() bool {
 	if v.Type != "ext4" {
-		return nil
+		return true
 	}
-	return v.withDevice(0, unix.Fsync)
+	err := v.withDevice(0, unix.Fsync)
+	if err != nil {
+		tell(noted, fmt.Sprintf("can't write the metadata of %s: %v. Run: dmesg", v.Path, err))
+	}
+	return err == nil
 }
 
 // disk is a volume that regent has mounted. Any goroutine may call shutDown, but only one the other methods.
@@ -148,7 +152,7 @@ func (d *disk) shutDown() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if !d.down && d.root != nil && d.CanShutDown() {
-		d.down = unix.IoctlSetPointerInt(int(d.root.Fd()), request, withoutFlush) == nil && d.flushMetadata() == nil
+		d.down = unix.IoctlSetPointerInt(int(d.root.Fd()), request, withoutFlush) == nil && d.flushMetadata()
 	}
 	return d.down
 }

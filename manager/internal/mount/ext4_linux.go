@@ -1,6 +1,7 @@
 package mount
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -35,6 +36,17 @@ func (v volume) mayGetLateWrite(release string) bool {
 		return err
 	})
 	return err != nil || features[0]&needsRecovery != 0
+}
+
+// mountOptions makes ext4 stop at its first error, unless the app's own options say what to do then. By default the
+// superblock decides, and mkfs writes "continue" there. ext2 and ext3 have the same option.
+func (v volume) mountOptions() string {
+	options := cmp.Or(v.Options, "defaults")
+	isExt := v.Type == "ext2" || v.Type == "ext3" || v.Type == "ext4"
+	if !isExt || strings.Contains(","+options, ",errors=") {
+		return options
+	}
+	return options + ",errors=remount-ro"
 }
 
 // How does ext4 show that an error has stopped it? Before Linux 6.12 it turns read-only. From 6.12 to 6.14 it shuts itself

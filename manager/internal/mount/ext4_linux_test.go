@@ -29,3 +29,18 @@ func TestOnlyAnUncleanExt4OnSomeKernelsGetsALateWrite(t *testing.T) {
 		}
 	}
 }
+
+func TestExt4StopsAtItsFirstError(t *testing.T) {
+	for m, want := range map[config.Mount]string{
+		{Type: "ext4"}:                                   "defaults,errors=remount-ro",
+		{Type: "ext3", Options: "noatime"}:               "noatime,errors=remount-ro",
+		{Type: "ext4", Options: "x-errors=1"}:            "x-errors=1,errors=remount-ro",
+		{Type: "ext4", Options: "errors=panic"}:          "errors=panic",
+		{Type: "ext4", Options: "nodev,errors=continue"}: "nodev,errors=continue",
+		{Type: "xfs"}:                                    "defaults",
+	} {
+		if got := (volume{Mount: m}).mountOptions(); got != want {
+			t.Errorf("%s with %q: got %q, want %q", m.Type, m.Options, got, want)
+		}
+	}
+}

@@ -179,7 +179,7 @@ func (h *helper) held() (_ []*disk, complete bool) {
 
 func (h *helper) flush() {
 	disks, _ := h.held()
-	async.Each(disks, func(_ int, d *disk) { _ = d.flushMetadata() })
+	async.Each(disks, func(_ int, d *disk) { d.flushMetadata() })
 }
 
 // fence shuts all file systems down at the same time. It may be repeated.
@@ -260,7 +260,7 @@ func (h *helper) mount(v volume) error {
 		return errors.New("the lease has ended before the mount")
 	}
 	// With -w, a protected device is an error, and is not mounted read-only.
-	_, _, err := runTool("mount", h.file.File, "-i", "-n", "-w", "-t", v.Type, "-o", cmp.Or(v.Options, "defaults"), "--source", v.File, "--target", v.Path)
+	_, _, err := runTool("mount", h.file.File, "-i", "-n", "-w", "-t", v.Type, "-o", v.mountOptions(), "--source", v.File, "--target", v.Path)
 	d := &disk{volume: v}
 	if mounts := v.mounts(); len(mounts) > 0 || err == nil {
 		d.Serial = v.serial()

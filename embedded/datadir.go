@@ -144,15 +144,16 @@ func (m marker) write(dir string) error {
 
 // readDiskSeed returns the random text that identifies the data in dir. A directory without JetStream's data gets
 // a new text. The result is nil if the text can't be written: a full disk must not prevent the start.
-func readDiskSeed(dir string) []byte {
+func readDiskSeed(dir string) ([]byte, error) {
 	path := filepath.Join(dir, diskIDFile)
 	seed, err := os.ReadFile(path)
 	if err != nil || disk.Missing(filepath.Join(dir, streamsDir)) {
-		if seed = []byte(rand.Text()); cred.WriteSecret(path, seed) != nil {
-			return nil
+		seed = []byte(rand.Text())
+		if err := cred.WriteSecret(path, seed); err != nil {
+			return nil, err
 		}
 	}
-	return seed
+	return seed, nil
 }
 
 // DiskID returns an ID that changes whenever the server starts without its data. It is empty if unknown.

@@ -41,14 +41,21 @@ func TestDiskIDOutlastsARemovedDirectory(t *testing.T) {
 	if err := errors.Join(err, errDerive, os.Mkdir(dir, 0o700)); err != nil {
 		t.Fatal(err)
 	}
-	s := &Server{options: Options{Name: "n@h", Authority: authority, DataDir: dir}, diskSeed: readDiskSeed(dir)}
+	seed := func() []byte {
+		seed, err := readDiskSeed(dir)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return seed
+	}
+	s := &Server{options: Options{Name: "n@h", Authority: authority, DataDir: dir}, diskSeed: seed()}
 	if err := os.RemoveAll(dir); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := s.RestoreMarker(); err != nil || os.Mkdir(filepath.Join(dir, streamsDir), 0o700) != nil {
 		t.Fatal(err)
 	}
-	if after := (&Server{diskSeed: readDiskSeed(dir)}).DiskID(); after == "" || after != s.DiskID() {
+	if after := (&Server{diskSeed: seed()}).DiskID(); after == "" || after != s.DiskID() {
 		t.Errorf("the ID was %q, and is %q", s.DiskID(), after)
 	}
 }

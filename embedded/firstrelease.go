@@ -1,7 +1,6 @@
 package embedded
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -60,7 +59,7 @@ func (o *Options) convertFirstRelease(ctx context.Context) error {
 		if err := o.awaitOldVoters(ctx); err != nil {
 			return err
 		}
-		if err := cmp.Or(converting.write(o.DataDir), disk.SyncDir(o.DataDir)); err != nil {
+		if err := writeDurably(converting, o.DataDir); err != nil {
 			return err
 		}
 	}
@@ -73,7 +72,15 @@ func (o *Options) convertFirstRelease(ctx context.Context) error {
 		o.Logger.Warn("streams that belong to no app are now in the account of the app "+migrate.Imported, "streams", imported,
 			"hint", "to use them, run: regent cookie creds --context NAME --app "+migrate.Imported)
 	}
-	return cmp.Or(o.marker().write(o.DataDir), disk.SyncDir(o.DataDir))
+	return writeDurably(o.marker(), o.DataDir)
+}
+
+// writeDurably returns when the marker would survive a power failure.
+func writeDurably(m marker, dir string) error {
+	if err := m.write(dir); err != nil {
+		return err
+	}
+	return disk.SyncDir(dir)
 }
 
 // awaitOldVoters waits while a voter of the first release runs. It derives other keys from the cookie, so this

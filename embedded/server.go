@@ -104,7 +104,10 @@ func (s *Server) start(ctx context.Context) error {
 	if err := o.marker().ensure(o.DataDir); err != nil {
 		return err
 	}
-	if s.diskSeed = readDiskSeed(o.DataDir); s.diskSeed != nil {
+	if seed, err := readDiskSeed(o.DataDir); err != nil {
+		o.Logger.Warn("can't keep the ID of this voter's data on disk", "err", err)
+	} else {
+		s.diskSeed = seed
 		o.Hosts = append(slices.Clone(o.Hosts), s.DiskID()+diskDomain)
 	}
 	if err := s.checkLogs(); err != nil {

@@ -8,6 +8,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
+	"syscall"
 )
 
 // Missing reports whether a file does not exist. It is false in case of doubt.
@@ -33,7 +35,10 @@ func ReplaceVia(temporary, path string, data []byte) error {
 	if err := WriteSynced(temporary, data); err != nil {
 		return err
 	}
-	return cmp.Or(os.Rename(temporary, path), SyncDir(filepath.Dir(path)))
+	if err := os.Rename(temporary, path); err != nil {
+		return err
+	}
+	return SyncDir(filepath.Dir(path))
 }
 
 // WriteSynced writes a file that only this user can read, and returns when the data is safely on the disk.
@@ -48,13 +53,22 @@ func WriteSynced(path string, data []byte) error {
 	return errors.Join(err, file.Close())
 }
 
-// SyncDir makes the changes in a directory survive a power failure. Some systems can't sync directories,
-// so SyncDir ignores that error.
+// SyncDir makes the changes in a directory survive a power failure. It does nothing where directories have no sync.
 func SyncDir(dir string) error {
 	d, err := os.Open(dir)
 	if err != nil {
 		return err
 	}
-	_ = d.Sync()
-	return d.Close()
+	if err = d.Sync(); hasNoSync(err) {
+		err = nil
+	}
+	return errors.Join(err, d.Close())
+}
+
+// hasNoSync tells a file system that can't sync directories from a disk that has failed. Windows denies each such call.
+func hasNoSync(err error) bool {
+	if runtime.GOOS == "windows" {
+		return true
+	}
+	return errors.Is(err, syscall.EINVAL) || errors.Is(err, errors.ErrUnsupported)
 }

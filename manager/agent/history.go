@@ -225,6 +225,8 @@ func (h *history) awaitEndOfBurst() {
 
 func (h *history) writeJournal(j *Journal) {
 	broken := false
+	warn := func(err error) { h.log.Warn("can't keep the history on disk", "err", err) }
+	j.lateSyncFails = warn
 	for e := range h.toJournal {
 		events := []*audit.Event{e}
 		for len(h.toJournal) > 0 && len(events) < appendTogether {
@@ -232,7 +234,7 @@ func (h *history) writeJournal(j *Journal) {
 		}
 		err := j.write(events...)
 		if err != nil && !broken {
-			h.log.Warn("can't keep the history on disk", "err", err)
+			warn(err)
 		}
 		broken = err != nil
 	}
@@ -254,6 +256,8 @@ type Journal struct {
 	size    int
 	old     []audit.Event
 	oldPath string
+
+	lateSyncFails func(error) // may be nil
 }
 
 // OpenJournal opens the journal in a data directory.
@@ -330,9 +334,17 @@ func (j *Journal) write(events ...*audit.Event) (err error) {
 	if left && writeErr == nil {
 		writeErr = j.file.Sync()
 	} else if death {
-		time.AfterFunc(policy.FailoverHeadStart, func() { _ = j.file.Sync() })
+		time.AfterFunc(policy.FailoverHeadStart, j.syncLate)
 	}
 	return cmp.Or(err, writeErr)
+}
+
+// syncLate runs in the background, so the node may have closed the file by now.
+func (j *Journal) syncLate() {
+	err := j.file.Sync()
+	if err != nil && !errors.Is(err, os.ErrClosed) && j.lateSyncFails != nil {
+		j.lateSyncFails(err)
+	}
 }
 
 // Close closes the file.

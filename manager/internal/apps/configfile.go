@@ -59,7 +59,14 @@ func (f configFile) draft(content []byte) (path string, _ error) {
 	if err == nil {
 		_, err = file.Write(content)
 	}
-	if err = cmp.Or(err, file.Chmod(f.info.Mode().Perm()), file.Sync(), file.Close()); err != nil {
+	if err == nil {
+		err = file.Chmod(f.info.Mode().Perm())
+	}
+	if err == nil {
+		err = file.Sync()
+	}
+	closeErr := file.Close()
+	if err = cmp.Or(err, closeErr); err != nil {
 		_ = os.Remove(path)
 	}
 	return path, err

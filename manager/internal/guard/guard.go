@@ -67,7 +67,10 @@ func Start(s Settings) (*Guard, error) {
 	var cleanupsOf string
 	if s.Lease.Cleanup > 0 {
 		cleanupsOf = groups.Path()
-		if err := cmp.Or(groups.EnableCleanups(), disk.SyncDir(s.Dir)); err != nil {
+		if err = groups.EnableCleanups(); err == nil {
+			err = disk.SyncDir(s.Dir)
+		}
+		if err != nil {
 			g.Close()
 			return nil, fmt.Errorf("create the directory for cleanups: %w", err)
 		}

@@ -67,6 +67,7 @@ func LookUp(ctx context.Context, hosts []string) map[string][]string {
 // KeepHosts stores the addresses of the voters for the next boot, and warns once of each voter without an address.
 func (r *Roster) KeepHosts(ctx context.Context) {
 	stored, warned := map[string][]string{}, map[string]bool{}
+	unsaved := false
 	for pause := time.Second; ctx.Err() == nil; pause = min(2*pause, time.Minute) {
 		hosts, _ := r.hosts()
 		found := LookUp(ctx, hosts)
@@ -77,8 +78,15 @@ func (r *Roster) KeepHosts(ctx context.Context) {
 			}
 		}
 		maps.DeleteFunc(found, func(host string, addrs []string) bool { return addrs[0] == host })
-		if text, _ := json.Marshal(found); !maps.EqualFunc(found, stored, slices.Equal) && disk.Replace(filepath.Join(r.Dir, hostsFile), text) == nil {
-			stored = found
+		if !maps.EqualFunc(found, stored, slices.Equal) {
+			text, _ := json.Marshal(found) // texts can always be encoded
+			err := disk.Replace(filepath.Join(r.Dir, hostsFile), text)
+			if err == nil {
+				stored = found
+			} else if !unsaved {
+				r.Log.Warn("can't keep the addresses of the voters on disk: the node keeps trying", "err", err)
+			}
+			unsaved = err != nil
 		}
 		bus.SleepToBeat(ctx, pause)
 	}

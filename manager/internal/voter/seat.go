@@ -194,7 +194,13 @@ func (s *Seat) setDataAside() error {
 		return nil
 	}
 	s.Roster.Log.Info("this node keeps its old replica of the store, but does not use it: you may delete it", "dir", dir+".old")
-	return cmp.Or(os.RemoveAll(dir+".old"), os.Rename(dir, dir+".old"), disk.SyncDir(s.Roster.Dir))
+	if err := os.RemoveAll(dir + ".old"); err != nil {
+		return err
+	}
+	if err := os.Rename(dir, dir+".old"); err != nil {
+		return err
+	}
+	return disk.SyncDir(s.Roster.Dir)
 }
 
 // incomplete lists this node's incomplete copies. The zero Item stands for all.

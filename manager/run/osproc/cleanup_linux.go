@@ -94,8 +94,12 @@ func (c *Cleanup) saveOrder() {
 		return
 	}
 	job.CleanupOrder = c.order()
-	if data, err := json.Marshal(job); err == nil {
-		_ = c.Save(string(c.file()), data) // the old file still cleans up
+	data, err := json.Marshal(job)
+	if err == nil {
+		err = c.Save(string(c.file()), data)
+	}
+	if err != nil && c.Output != nil { // the old file still cleans up
+		c.Output("regent: warning: can't save the new order of the cleanups: " + err.Error())
 	}
 }
 

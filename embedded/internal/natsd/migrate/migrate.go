@@ -9,7 +9,6 @@
 package migrate
 
 import (
-	"cmp"
 	"errors"
 	"io/fs"
 	"os"
@@ -121,11 +120,20 @@ func move(from, to string) error {
 		return err
 	}
 	// The two directories above may be new too.
-	if err := cmp.Or(disk.SyncDir(filepath.Dir(parent)), disk.SyncDir(filepath.Dir(filepath.Dir(parent)))); err != nil {
+	if err := syncDirs(filepath.Dir(parent), filepath.Dir(filepath.Dir(parent))); err != nil {
 		return err
 	}
 	if err := os.Rename(from, to); err != nil {
 		return err
 	}
-	return cmp.Or(disk.SyncDir(parent), disk.SyncDir(filepath.Dir(from)))
+	return syncDirs(parent, filepath.Dir(from))
+}
+
+func syncDirs(dirs ...string) error {
+	for _, dir := range dirs {
+		if err := disk.SyncDir(dir); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -228,12 +228,18 @@ func (k *courier) refusals(checks []checkedNode) error {
 	return changedNothing(joinErrors(errs))
 }
 
+// eachIsUnknown is what version 0.6.0 says about "nodes: each".
+const eachIsUnknown = `expected a list of nodes, found the string "each"`
+
 // unknownToOlder matches what version 0.5.0 says about a host's name in the place of a node, the value auto, and disposable in a unit.
 var unknownToOlder = regexp.MustCompile(`no host part|names no node on the host|found the string "auto"|is no Compose project`)
 
 // hintForErrors tells a mistake in the file from a spelling that only the node doesn't know yet.
 func (k *courier) hintForErrors(messages []string) string {
 	_, err := config.Load(func(string) ([]byte, error) { return k.file, nil }, k.name)
+	if err == nil && strings.Contains(strings.Join(messages, "\n"), eachIsUnknown) {
+		return "an older regent does not know nodes: each. Upgrade all nodes first"
+	}
 	if err == nil && slices.ContainsFunc(messages, unknownToOlder.MatchString) {
 		return "an older regent can't read this file. Upgrade first, or write whole names such as regent@a, and remove each key with the value auto, and disposable from units"
 	}

@@ -41,6 +41,9 @@ the files with one another: all nodes of a cluster must have the same lists of n
 rules, servers and ports. If no app of a file has nodes, only its "rules" are compared.
 Different commands, environments or leases are warnings.
 
+An app without "nodes" is an error under regent's rules. So is an app that keeps running, and hands
+its work to a daemon, as with "docker run". A node still boots with such a file.
+
 With --merge, the files belong to one node, and are checked as that node merges them.
 
 Without errors, a table says on which nodes each app may run, and which data regent copies.
@@ -131,6 +134,10 @@ func checkConfigs(files []string, merge, external bool, now time.Time) *configCh
 	var first, withRules *config.Config
 	var firstFile, rulesFile string
 	loaded := map[string]*config.Config{}
+	var all *config.Config // nil: there is one file, or they can't be merged
+	if len(files) > 1 {
+		all, _ = manager.LoadConfig(files...)
+	}
 	for _, file := range files {
 		cfg, err := manager.LoadConfig(append([]string{file}, merged...)...)
 		if err != nil {
@@ -138,6 +145,11 @@ func checkConfigs(files []string, merge, external bool, now time.Time) *configCh
 			continue
 		}
 		c.checkSingleFile(file, cfg)
+		for _, r := range manager.RefusedApps(cfg) {
+			if !r.LacksNodes || len(cfg.Specs) > 0 || !isPlacedBy(all, r.App) {
+				c.add(file, false, r.Diagnostic)
+			}
+		}
 		c.addJobs(cfg, now)
 		for _, w := range jobWarnings(file, cfg, now.In(time.Local)) {
 			c.add(file, true, w)
@@ -161,17 +173,24 @@ func checkConfigs(files []string, merge, external bool, now time.Time) *configCh
 			c.addDifferences(firstFile, file, config.Compare(first, cfg)...)
 		}
 	}
-	if len(files) > 1 {
-		if all, err := manager.LoadConfig(files...); err == nil {
-			c.Rules = all.Rules // one file may set the rules for the others
-			c.Apps = summarize(all)
-		}
+	if all != nil {
+		c.Rules = all.Rules // one file may set the rules for the others
+		c.Apps = summarize(all)
 	}
 	if c.OK = c.errors == 0; !c.OK {
 		c.Rules = ""
 		c.Apps = nil
 	}
 	return c
+}
+
+// isPlacedBy reports whether the merged files, which may be nil, say where an app runs. A file without lists may only add to another.
+func isPlacedBy(all *config.Config, app policy.App) bool {
+	if all == nil {
+		return false
+	}
+	_, listed := all.Spec(app)
+	return listed || all.Rules == policy.ErlangRules
 }
 
 // checkSingleFile adds the warnings of one file, and the errors that would keep a node from starting.

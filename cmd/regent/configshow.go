@@ -37,7 +37,7 @@ of each node.`,
 			if err != nil {
 				return err
 			}
-			for _, w := range cfg.Warnings {
+			for _, w := range cfg.WarningsAndRefusals() {
 				warnf(cmd, "%v", w)
 			}
 			return printConfig(cmd, cfg.YAML())

@@ -44,7 +44,7 @@ const namedMax = 5
 func (s appSummary) where() string {
 	nodes := slices.Concat(s.Nodes...)
 	if len(nodes) == 0 {
-		return "each node that starts it (no key nodes)"
+		return "one instance on each node"
 	}
 	return status.JoinFirst(nodes, namedMax, ", ")
 }

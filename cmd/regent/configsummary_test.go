@@ -13,11 +13,11 @@ servers: [a, b, c, d, e, f, g]
 apps:
   web: {unit: web.service, nodes: [b, a], data: [/srv/a, /srv/b], copy_every: 10m}
   db: {command: [db], nodes: all, data: /srv/db}
-  log: {command: [log], user: nobody}
+  log: {command: [log], user: nobody, nodes: each}
 `
 	const want = `APP  NODES                                                        COPIED
 db   regent@a, regent@b, regent@c, regent@d, regent@e and 2 more  nothing (data has no copy_every)
-log  each node that starts it (no key nodes)                      nothing
+log  one instance on each node                                    nothing
 web  regent@b, regent@a                                           /srv/a, /srv/b every 10m
 Without the key user, a command runs as the node's user, normally root: db
 `

@@ -118,8 +118,8 @@ func (s *setup) locate(cmd *cobra.Command, _ []string) (err error) {
 	return err
 }
 
-// load checks a file as "regent config check" does.
-func (s *setup) load(name string, file []byte) (err error) {
+// load checks a file as "regent config check" does. If a cluster uses the file already, a refused app gets only a warning.
+func (s *setup) load(name string, file []byte, inUse bool) (err error) {
 	if s.config, err = config.LoadWithZones(func(path string) ([]byte, error) {
 		if path != name {
 			return nil, errors.New("a token has only one file. To merge the files, run: regent config show FILE")
@@ -130,6 +130,9 @@ func (s *setup) load(name string, file []byte) (err error) {
 	}
 	var c configCheck
 	c.checkSingleFile(name, s.config)
+	for _, r := range manager.RefusedApps(s.config) {
+		c.add(name, inUse, r.Diagnostic)
+	}
 	if fmt.Fprint(s.command.ErrOrStderr(), c.String()); c.errors > 0 {
 		return usage(title(s.command), "errors found: %d", c.errors)
 	} else if len(s.config.Nodes()) == 0 {
@@ -140,7 +143,7 @@ func (s *setup) load(name string, file []byte) (err error) {
 
 // install checks everything before it writes anything. The invitation of "regent init" has no cookie.
 func (s *setup) install(source string, i invitation) error {
-	if err := s.load(source, i.file); err != nil {
+	if err := s.load(source, i.file, i.cookie != nil); err != nil {
 		return err
 	}
 	host, _ := os.Hostname()

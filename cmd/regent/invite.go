@@ -32,7 +32,7 @@ The token is as secret as the cookie, and is valid until you replace the cookie.
 			file, noFile := os.ReadFile(s.file)
 			if err := cmp.Or(noCookie, noFile); err != nil {
 				return failure("invite", "%w", err).withHint("run this on a machine of the cluster. For a new cluster, run first: regent init FILE")
-			} else if err := s.load(s.file, file); err != nil {
+			} else if err := s.load(s.file, file, true); err != nil {
 				return err
 			} else if isTerminal(cmd.OutOrStdout()) {
 				warnf(cmd, "whoever has this token controls the cluster. On the other machine, run %sregent join, and paste it", s.sudo)

@@ -174,7 +174,7 @@ func (f *nodeFlags) run(cmd *cobra.Command) error {
 	if flaw := f.Cookie.Flaw(); flaw != "" { // only --insecure-cookie lets such a cookie pass
 		f.Logger.Warn("the cookie has "+flaw+", which counts as a part of it", "hint", "all nodes need exactly the same cookie. Compare with: regent cookie show")
 	}
-	for _, w := range f.Config.Warnings {
+	for _, w := range f.Config.WarningsAndRefusals() {
 		args := []any{"at", w.Position.String(), "warning", w.Message}
 		if w.Hint != "" {
 			args = append(args, "hint", w.Hint)

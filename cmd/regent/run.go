@@ -197,7 +197,7 @@ func (f *runFlags) execute(cmd *cobra.Command, args []string) (err error) {
 		f.reportMissingJob(cmd.Context(), args[0], missing)
 		return missing
 	}
-	if e := config.FindEscape(args[1:]); e != "" {
+	if e := config.FindEscape(args[1:]); e != "" && !f.job.Once {
 		printError(cmd.ErrOrStderr(), "warning: "+e.Warning(), e.Hint())
 	}
 	ctx, stop := context.WithCancelCause(context.WithoutCancel(cmd.Context()))

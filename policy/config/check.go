@@ -17,6 +17,8 @@ type positions struct {
 	nodes                        []mention // every node name in the files; the names from "distributed" come first
 
 	hosts       map[string]Position
+	apps        map[policy.App]Position
+	refusals    []Refusal
 	files       []string
 	erlangFiles []string
 	origin      origin
@@ -102,21 +104,13 @@ func (d *decoder) finishApps(c *Config) {
 		s, isDistributed := c.Spec(a.Name)
 		a.Local = !isDistributed
 		d.checkAnnounce(a, includedBy[a.Name] != "")
-		if e := FindEscape(a.Command); e != "" {
-			d.warnf(d.entryAt[entryID{"apps", string(a.Name)}], "app %s: %s", a.Name, e.Warning()).Hint = e.Hint()
-		} else if a.Local && a.Checks.Eligible.IsSet() {
-			d.warnf(d.entryAt[entryID{"apps", string(a.Name)}], "eligible has no effect, because %s has no key nodes", a.Name)
-		}
-		if a.Local && len(a.FloatingIPs) > 0 && len(c.Specs) > 0 {
-			d.warnf(d.entryAt[entryID{"apps", string(a.Name)}], "%s can't start: an app with floating_ip needs the key nodes", a.Name)
-		}
+		c.at.apps = put(c.at.apps, a.Name, d.keyAt(a.Name))
+		c.checkEscape(a)
 		if isDistributed {
 			*s = c.Distribute(s.App, s.Timeout, s.Groups)
 			s.Together = groups[s.App]
-		} else if len(c.Specs) > 0 && a.Defined() && includedBy[a.Name] == "" {
-			d.warnAboutLocalApp(c, a.Name, withoutCommand)
-		} else if len(c.Specs) == 0 && includedBy[a.Name] == "" {
-			d.warnAboutNoLists(c, a)
+		} else if includedBy[a.Name] == "" {
+			d.checkLocal(c, a, withoutCommand)
 		}
 		d.warnAboutEmptyApp(a, includedBy[a.Name] != "")
 	}

@@ -14,7 +14,9 @@ import (
 type Cleanup struct {
 	Command []string // empty: the app has no cleanup
 	Timeout time.Duration
-	Blocks  bool // "on_failure: block"
+	Blocks  bool // "on_failure: block", which is the default
+
+	onFailureGiven bool // see App.hashedSettings
 
 	bare    bool          // the key has no command, and only describes the stop of a oneshot unit
 	bareAt  tree.Position // until checkUnits has seen it
@@ -51,6 +53,18 @@ func cleanup(c *Cleanup) field {
 		d.config.at.cleanup = cmp.Or(d.config.at.cleanup, v.At)
 	}
 	return f.printIfUnset(func() bool { return len(c.Command) == 0 && !c.bare }, "")
+}
+
+func onFailure(c *Cleanup) field {
+	return either(&c.Blocks, "block", "continue").before(func(*decoder, *tree.Value) { c.onFailureGiven = true })
+}
+
+// onFailureText returns the value of on_failure as the files have it, or "".
+func (c Cleanup) onFailureText() string {
+	if !c.onFailureGiven {
+		return ""
+	}
+	return onFailure(&c).print()
 }
 
 // CleanupTime returns how long the cleanups of these apps may take, one after the other.

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/regent/regent/policy"
 )
 
 func TestCleanupIsPartOfTheLease(t *testing.T) {
@@ -57,6 +59,33 @@ func TestManyCommandsNeedALease(t *testing.T) {
 	for text, want := range map[string]bool{apps(50): false, apps(51): true, "lease: 5s\n" + apps(51): true, "lease: 10s\n" + apps(51): false} {
 		if got := fmt.Sprint(yamlConfig(t, text).Warnings); strings.Contains(got, "to kill 51 commands") != want {
 			t.Errorf("%d lines: warnings %s", strings.Count(text, "\n"), got)
+		}
+	}
+}
+
+func TestOnFailureKeepsTheHashesAndRestartsNothing(t *testing.T) {
+	load := func(key string) *Config {
+		return yamlConfig(t, webWith("command: [x], cleanup: {command: [y]"+key+"}"))
+	}
+	unset, block, goOn := load(""), load(", on_failure: block"), load(", on_failure: continue")
+	lease, _ := unset.Timing(false)
+	for _, c := range []struct {
+		config *Config
+		means  string
+		hashed string // by version 0.6.0
+	}{{unset, "block", "continue"}, {block, "block", "block"}, {goOn, "continue", "continue"}} {
+		if web, _ := c.config.App("web"); web.Cleanup.Blocks != (c.means == "block") || !strings.Contains(c.config.YAML(), "on_failure: "+c.means) {
+			t.Errorf("want %s in\n%s", c.means, c.config.YAML())
+		}
+		want := "{command: [\"y\"], timeout: 1s, on_failure: " + c.hashed + "}"
+		if own := c.config.OwnSettings()["apps.web.cleanup"]; own != want || !strings.Contains(c.config.Compared("regent@a", lease)["apps.web"], want) {
+			t.Errorf("nodes compare %s, want %s", own, want)
+		}
+		for _, files := range []*Config{unset, block, goOn} {
+			r := PlanReload(Running{Config: c.config, Lease: lease, Specs: unset.Specs, Runs: []policy.App{"web"}, Check: func(App) error { return nil }}, files)
+			if (r.FileState() == policy.FilesChanged) != (files != c.config) || len(r.Renewed) > 0 || r.Config.YAML() != files.YAML() {
+				t.Errorf("from %s to\n%s\na reload changes %+v, and restarts %v", want, files.YAML(), r.Changes, r.Renewed)
+			}
 		}
 	}
 }

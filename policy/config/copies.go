@@ -81,8 +81,6 @@ func (d *decoder) checkCopyKeys(c *Config, a App) {
 	case a.MaxLag/2 < a.CopyEvery:
 		e := d.errorf(d.keyAt(a.Name, "max_lag", "copy_every"), "%s has max_lag: %v, so a copy could be old before the next one is there", a.Name, a.MaxLag)
 		e.Hint = "remove max_lag, or make it at least twice as long as copy_every"
-	case a.Local: // files without any list of nodes take the lists of the cluster
-		d.warnf(at, "copy_every has no effect, because %s has no key nodes", a.Name).Hint = "add nodes: all"
 	}
 }
 

@@ -88,13 +88,11 @@ func (d *decoder) checkData(c *Config) {
 			e := d.errorf(at, "%q in disposable of %s is not an absolute path", a.Disposable[j], a.Name)
 			e.Hint = "name the directory that may be lost, such as /var/lib/redis"
 		}
-		switch _, distributed := c.Spec(a.Name); {
+		switch {
 		case len(a.Data) == 0 && a.MaxLag != 0:
 			d.errorf(at, "%s has max_lag, but no data", a.Name).Hint = "name its directories in data, or remove max_lag. A mount may not lag at all"
 		case len(a.Data) == 0:
 			continue
-		case !distributed && len(c.Specs) > 0:
-			d.warnf(at, "%s can't start: an app with data needs the key nodes", a.Name)
 		}
 		if a.MaxLag == 0 {
 			c.Apps[i].MaxLag = a.defaultMaxLag()

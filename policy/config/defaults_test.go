@@ -134,7 +134,7 @@ func TestFaultsOfDefaults(t *testing.T) {
 		"dir: ~/x":                             "regent expands nothing",
 		"copy_every: 1m":                       "the default copy_every fits no app: it is for apps with data and nodes",
 		"health: {retries: 2}":                 "the default health.retries fits no app",
-		"failover_timeout: 1s":                 "it is for apps with the key nodes",
+		"failover_timeout: 1s":                 "it is for apps with a list in the key nodes",
 	} {
 		c, err := Load(files{"f": threeMachines + "defaults: {" + block + "}\n" + apps.String()}.read, "f")
 		found, _ := err.(Diagnostics)

@@ -1,9 +1,10 @@
 package config
 
+// This file knows the programs that hand their work to a daemon.
+
 import (
-	"cmp"
-	"path"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -11,8 +12,10 @@ import (
 type Escape string
 
 // Warning quotes nothing of the command but the name of this program.
-func (e Escape) Warning() string {
-	return "the command uses " + string(e) + ", whose work runs outside of regent. A stop or a failover may not end it, so two instances can run"
+func (e Escape) Warning() string { return "the command " + e.effect() }
+
+func (e Escape) effect() string {
+	return "uses " + string(e) + ", whose work runs outside of regent. A stop or a failover may not end it, so two instances can run"
 }
 
 // KeepsGuests reports whether the program is a daemon whose containers or virtual machines outlive it.
@@ -20,70 +23,172 @@ func (e Escape) KeepsGuests() bool { return guestKeepers.MatchString(string(e)) 
 
 var guestKeepers = regexp.MustCompile(`^(dockerd(-rootless\.sh)?|containerd|crio|cri-dockerd|kubelet|k[03]s|rke2|libvirtd|virt(qemu|lxc|xen)d|lxd|incusd)$`)
 
-// EscapeHint says what to do instead.
-const EscapeHint = "run the program itself, or use podman run --cgroups=split. A node also has the keys unit and user: see docs/services.md"
+// EscapeHint says what to do instead, if no key fits the program better.
+const EscapeHint = "run the program itself, in the foreground. For a container, use the key compose, or podman run --cgroups=split: see docs/services.md"
+
+const initScript Escape = "/etc/init.d"
 
 // Hint says what to do instead of this program.
 func (e Escape) Hint() string {
-	if strings.Contains(string(e), "docker") {
-		return "for Docker, a node has the key compose: see docs/compose.md. Otherwise " + EscapeHint
+	if e.KeepsGuests() {
+		return "leave that daemon to systemd, and make each guest an app: with the key compose, with podman run --cgroups=split, or with qemu as its command"
+	}
+	switch e {
+	case "docker", "docker-compose", "nerdctl":
+		return "describe the containers in a Compose file, and give the app the key compose, as in compose: /srv/web/compose.yaml. See docs/compose.md"
+	case "podman", "podman-compose":
+		return "use podman run --cgroups=split, or give the app the key unit with the service of a Quadlet. See docs/services.md"
+	case "systemctl", "service", "invoke-rc.d", initScript:
+		return "give the app the key unit with the service that does the work, as in unit: nginx.service. See docs/services.md"
+	case "systemd-run", "run0", "supervisorctl", "pm2":
+		return "run the program itself, with the keys command, user and limits. Or write a service for it, and use the key unit"
+	case "ssh", "autossh":
+		return "run the program itself, and name its machines in the key nodes. For a tunnel, use ssh -N. A job with the key schedule may use ssh"
 	}
 	return EscapeHint
 }
 
-var (
-	escapes  = regexp.MustCompile(`^(systemctl|systemd-run|service|supervisorctl|(docker|podman)(-compose)?|nerdctl|virsh|machinectl|lxc-start|kubectl|ssh|sudo|doas|su|pkexec)$`)
-	harmless = regexp.MustCompile(`^(systemctl( -\S+)* (is-active|is-enabled|status|show)|ssh( \S+)* -[fnqT]*N\S*|command -v|podman .*--cgroups[= ]split)( |$)`)
-	podmanDo = regexp.MustCompile(` (run|start|restart|exec|play|up|system service)( |$)`)
-	// A wrapper runs the command that follows its options. The first group needs a file or a user before that command.
-	wrappers = regexp.MustCompile(`^((flock|chroot|gosu|su-exec)|(a|ba|da|k|z|fi)?sh|env|exec|command|eval|nohup|(io)?nice|chrt|taskset|time(out)?|setsid|` +
-		`stdbuf|unshare|runuser|setpriv|prlimit|busybox|tini|dumb-init|catatonit|sshpass|xargs|if|then|elif|else|while|until|do|!|\{)$`)
-	scriptFlag = regexp.MustCompile(`^(-[a-z]*c[a-z]*|-S|--command)$`)
-	noProgram  = regexp.MustCompile(`^(?:(--?\w[\w-]*|\d?[<>]+)$|$|[-\d<>]|\w+=)`) // an option, a redirection, a number or a variable; the group may take a value
-	shellToken = regexp.MustCompile(`(?s)#[^\n]*|(?:"(?:\\.|[^"\\])*"|'[^']*'|\\.|[<>]&|[^\s;&|()"'\x60])+|[;&|()\x60\n]`)
-	quoting    = regexp.MustCompile(`(?s)'([^']*)'|"((?:\\.|[^"\\])*)"|\\\n|\\(.)`)
-)
-
 // FindEscape looks for such a program in a command, also behind wrappers and in "sh -c". It reads no script file.
-func FindEscape(command []string) Escape {
-	var script, value, operand bool // what the next word may be: a script, the value of an option, or the operand of a wrapper
-	for i, word := range command {
-		name := path.Base(word)
-		line := name + " " + strings.Join(command[i+1:], " ")
-		if script && escapeInScript(word) != "" {
-			return escapeInScript(word)
+// A call that starts no work, such as "docker logs", does not count. Neither do su and sudo, whose work ends with the app.
+func FindEscape(command []string) Escape { return firstEscape(callsOf(command)) }
+
+// FindEscapeInUnit takes the commands of a unit's ExecStart, and those of ExecStartPre. The latter often prepare the start with
+// such a program. They count only if ExecStart uses the same one, as in "docker start" before "docker wait".
+//
+// barsStart says that a node does not even start such a unit. The other units may run today, so only "regent apply" refuses them.
+func FindEscapeInUnit(main, helpers [][]string) (e Escape, barsStart bool) {
+	calls := slices.Concat(convert(main, callsOf)...)
+	for _, c := range slices.Concat(convert(helpers, callsOf)...) {
+		if slices.ContainsFunc(calls, func(other call) bool { return other.program() == c.program() }) {
+			calls = append(calls, c)
 		}
-		script = scriptFlag.MatchString(word) || script && strings.HasPrefix(word, "-")
-		switch other, wrapper := noProgram.FindStringSubmatch(word), wrappers.FindStringSubmatch(name); {
-		case other != nil:
-			value = other[1] != ""
-		case harmless.MatchString(line), name == "podman" && !podmanDo.MatchString(line):
-			return ""
-		case strings.HasPrefix(line, "snap run docker.dockerd"):
-			return "dockerd"
-		case strings.HasPrefix(word, "/etc/init.d/"):
-			return "/etc/init.d"
-		case escapes.MatchString(name), Escape(name).KeepsGuests():
-			return Escape(name)
-		case wrapper != nil:
-			value, operand = false, wrapper[2] != ""
-		case value || operand:
-			value, operand = false, value && operand
-		default:
-			return ""
+	}
+	calls = slices.DeleteFunc(calls, func(c call) bool { return c.escape() == initScript }) // a script that systemd runs stays in the unit
+	e = firstEscape(calls)
+	return e, e != "" && !slices.ContainsFunc(calls, call.isRare)
+}
+
+var rarePrograms = regexp.MustCompile(`^(` + rareWrappers + `|run0|autossh|invoke-rc\.d|pm2|ctr|lxc|incus|lxc-(attach|execute)|pct|qm|VBoxManage|vboxmanage)$`)
+
+// isRare reports whether a node of version 0.6.0 has started a unit with this call, whatever followed it.
+func (c call) isRare() bool {
+	return rarePrograms.MatchString(c.program()) || c.program() == "runuser" && scriptOfLogin(c) != ""
+}
+
+func firstEscape(calls []call) Escape {
+	for _, c := range calls {
+		if e := c.escape(); e != "" {
+			return e
 		}
 	}
 	return ""
 }
 
-func escapeInScript(script string) (found Escape) {
-	var command []string
-	for _, token := range append(shellToken.FindAllString(script, -1), ";") {
-		if strings.ContainsAny(token[:1], "#;&|()`\n") {
-			found, command = cmp.Or(found, FindEscape(command)), nil
-		} else {
-			command = append(command, quoting.ReplaceAllString(token, "$1$2$3"))
-		}
+func (c call) escape() Escape {
+	switch name := c.program(); {
+	case name == "snap" && slices.Equal(c.args[:min(len(c.args), 2)], []string{"run", "docker.dockerd"}):
+		return "dockerd"
+	case strings.HasPrefix(c.word, string(initScript)+"/") && c.hasVerb("start", "restart"):
+		return initScript
+	case Escape(name).KeepsGuests(), c.handsOver():
+		return Escape(name)
 	}
-	return found
+	return ""
+}
+
+var ownCgroup = regexp.MustCompile(`--cgroups[= ]split( |$)`)
+
+// handsOver reports whether the call makes a daemon start some work.
+func (c call) handsOver() bool {
+	switch c.program() {
+	case "systemd-run", "run0", "lxc-start", "lxc-attach", "lxc-execute":
+		return true
+	case "systemctl":
+		return c.hasVerb("start", "restart", "reload-or-restart", "isolate") || slices.Contains(c.args, "--now") && c.hasVerb("enable", "reenable")
+	case "service", "invoke-rc.d": // the verb follows the name of the service
+		i := slices.IndexFunc(c.args, func(arg string) bool { return !strings.HasPrefix(arg, "-") })
+		return i >= 0 && i+1 < len(c.args) && (c.args[i+1] == "start" || c.args[i+1] == "restart")
+	case "docker", "docker-compose", "nerdctl", "ctr":
+		return c.hasVerb("run", "start", "restart", "unpause", "exec", "attach", "up", "watch", "scale", "deploy", "service create")
+	case "podman", "podman-compose":
+		return c.hasVerb("run", "start", "restart", "unpause", "exec", "attach", "up", "play", "system service") && !ownCgroup.MatchString(strings.Join(c.args, " "))
+	case "kubectl":
+		return c.hasVerb("run", "exec", "debug")
+	case "supervisorctl", "pm2":
+		return c.hasVerb("start", "restart", "resurrect")
+	case "virsh", "machinectl", "lxc", "incus", "pct", "qm", "VBoxManage", "vboxmanage":
+		return c.hasVerb("start", "startvm", "restart", "create", "launch", "resume", "restore", "exec", "shell")
+	case "ssh":
+		return runsRemotely(c.args, sshValueFlags)
+	case "autossh":
+		return runsRemotely(c.args, sshValueFlags+"M")
+	}
+	return false
+}
+
+// nouns come before a verb, as in "docker container run".
+var nouns = []string{"compose", "container", "pod", "kube", "stack", "task", "tasks", "service", "system"}
+
+// hasVerb reports whether the first argument after the options is one of these verbs. A verb may include its noun.
+func (c call) hasVerb(verbs ...string) bool {
+	noun, mayBeValue := "", false
+	for _, arg := range c.args {
+		switch {
+		case strings.HasPrefix(arg, "-"), strings.HasPrefix(arg, "$"):
+			mayBeValue = strings.HasPrefix(arg, "-") && !strings.Contains(arg, "=")
+			continue
+		case slices.Contains(verbs, arg), slices.Contains(verbs, noun+" "+arg):
+			return true
+		case slices.Contains(nouns, arg):
+			noun = arg
+		case !mayBeValue:
+			return false
+		}
+		mayBeValue = false
+	}
+	return false
+}
+
+// sshValueFlags are the options of ssh that take a value.
+const sshValueFlags = "BbcDEeFIiJLlmOoPpQRSWw"
+
+var (
+	noSession   = regexp.MustCompile(`(?i)^SessionType[= ]+none$`)
+	redirection = regexp.MustCompile(`^\d?>+(.*)`) // of the output; the input could be a script
+)
+
+// runsRemotely reports whether ssh with these arguments starts a program on the other machine. Without a command, that is a
+// shell that reads its input, unless the call is a tunnel.
+func runsRemotely(args []string, valueFlags string) bool {
+	var flags string
+	var operands int // the host, and the first word of the command
+	for i := 0; i < len(args) && operands < 2; i++ {
+		if target := redirection.FindStringSubmatch(args[i]); target != nil {
+			if target[1] == "" {
+				i++
+			}
+			continue
+		}
+		letters, isOption := strings.CutPrefix(args[i], "-")
+		if !isOption {
+			operands++
+			continue
+		}
+		if j := strings.IndexAny(letters, valueFlags); j >= 0 {
+			value := letters[j+1:]
+			letters = letters[:j+1]
+			if value == "" && i+1 < len(args) {
+				i++
+				value = args[i]
+			}
+			if noSession.MatchString(value) {
+				return false
+			}
+		}
+		flags += letters
+	}
+	if strings.ContainsAny(flags, "NWOG") { // each of them opens no session
+		return false
+	}
+	return operands > 1 || operands == 1 && !strings.ContainsAny(flags, "LRDw")
 }

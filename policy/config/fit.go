@@ -186,9 +186,12 @@ func ruleFor(l leaf) rule {
 	}
 	switch l.outer.Text {
 	case "nodes":
+		if l.value.Text == each {
+			return rule{(*taker).mayRunOnEachNode, "apps that need no list of nodes"}
+		}
 		return rule{func(t *taker) bool { return !t.listed && !t.included }, "apps without an entry in distributed"}
 	case "failover_timeout":
-		return rule{(*taker).hasNodes, "apps with the key nodes"}
+		return rule{(*taker).hasNodes, "apps with a list in the key nodes"}
 	case "takeover", "failback":
 		return rule{(*taker).isDistributed, "apps with nodes"}
 	case "freeze":
@@ -247,7 +250,14 @@ func (t *taker) isJob() bool { return t.Schedule.IsSet() }
 // isService reports whether systemd or Docker starts the app's programs.
 func (t *taker) isService() bool { return t.Unit != "" || t.Compose != "" }
 
-func (t *taker) hasNodes() bool { return t.sets("nodes") || t.gets("nodes") }
+// hasNodes reports whether the key "nodes" gives the app a list.
+func (t *taker) hasNodes() bool {
+	return (t.sets("nodes") || t.gets("nodes")) && t.value("nodes") != each
+}
+
+func (t *taker) mayRunOnEachNode() bool {
+	return !t.listed && !t.included && len(t.group) == 1 && t.keyForOneNode() == ""
+}
 
 func (t *taker) isDistributed() bool {
 	return t.isJob() || t.inGroup(func(m *taker) bool { return m.listed || m.hasNodes() })

@@ -4,6 +4,7 @@ package config
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/regent/regent/policy"
@@ -27,7 +28,7 @@ func (a App) AsksForFreeze() bool { return a.freeze > 0 }
 
 // freezeBar returns why the app itself can't be frozen, as a clause without its subject.
 func (a App) freezeBar() string {
-	switch escape := FindEscape(a.Command); {
+	switch escape := a.Escape(); {
 	case a.Schedule.IsSet():
 		return "is a job"
 	case len(a.Mounts) > 0:
@@ -72,6 +73,11 @@ func (c *Config) Freeze(a App) policy.Freeze {
 	return policy.Freeze{Limit: limit, Explicit: true}
 }
 
+// escapesWith reports whether the app, or one that is frozen with it, hands its work to a daemon.
+func (c *Config) escapesWith(a App) bool {
+	return a.Escape() != "" || slices.ContainsFunc(c.frozenWith(a.Name), func(other *App) bool { return other.Escape() != "" })
+}
+
 // checkFreeze refuses the key where it could have no effect.
 func (d *decoder) checkFreeze(c *Config) {
 	for _, a := range c.Apps {
@@ -80,7 +86,8 @@ func (d *decoder) checkFreeze(c *Config) {
 		}
 		switch at, f := d.entryAt[entryID{"freeze", string(a.Name)}], c.Freeze(a); {
 		case a.Local && len(c.Specs) > 0:
-			d.errorf(at, "%s can't be frozen, because it has no key nodes", a.Name).Hint = "remove freeze. A local app keeps running during an outage"
+			d.errorf(at, "%s can't be frozen, because it has no list of nodes", a.Name).Hint = "remove freeze. A local app keeps running during an outage"
+		case c.escapesWith(a): // see Refusal
 		case a.AsksForFreeze() && f.Bar != "":
 			d.errorf(at, "%s can't be frozen, because %s", a.Name, f.Bar).Hint = "remove freeze. The node kills such an app when its lease runs out"
 		case a.freeze != f.Limit:

@@ -45,7 +45,7 @@ func TestFreezeThatCouldHaveNoEffectIsRefused(t *testing.T) {
 		{"command: [x], freeze: 1m, schedule: '@daily'", "", "because it is a job"},
 		{"command: [x], freeze: 1m", "with: [a], cleanup: [z]", "because it runs with b, which has a cleanup"},
 		{"command: [x], freeze: 1m", "with: [a], freeze: 2m", "another app of its group has 2m0s"},
-		{"command: [x]", "freeze: 0s", "has no key nodes"},
+		{"command: [x]", "freeze: 0s", "has no list of nodes"},
 		{"command: [x], freeze: -1s", "", "freeze"},
 		{"command: [x], freeze: true", "", "freeze"},
 	} {

@@ -92,6 +92,8 @@ func (r *hostResolver) resolve(word node.Name, mayBeNew bool) {
 		r.errorf(at, "the host %s has several nodes: %s", host, join(there, plain)).Hint = "write the node's whole name"
 	case len(there) == 0 && !isKnown && host == "all":
 		r.errorf(at, "all can't be part of a list").Hint = "for an app, write nodes: all. Elsewhere, name the machines"
+	case len(there) == 0 && !isKnown && host == each && !mayBeNew:
+		r.errorf(at, "each can't be part of a list").Hint = "for one instance on each node, write nodes: each"
 	case len(there) == 0 && !isKnown && hostAndPort.MatchString(host) && !isOwnAddress(host):
 		r.errorf(at, "%s has a port, so it is no host", host).Hint = "remove the port. The key ports sets it for all voters"
 	case tooLong != nil:

@@ -166,6 +166,7 @@ func (f *Foreign) keys() []key {
 type App struct {
 	Name        policy.App
 	Local       bool     // the app is not distributed: every node that starts it runs its own copy
+	OnEachNode  bool     // a file says that it is local, with "nodes: each"
 	Command     []string // see Defined
 	Unit        string   // a systemd unit that runs instead of a command; with Compose, it is NAME.compose
 	Compose     string   // the file of a Docker Compose project, which a node holds like a unit
@@ -228,7 +229,7 @@ func newApp(name policy.App, rules policy.Rules) App {
 		Checks:      defaultChecks(),
 		Stop:        Stop{Signal: "TERM", Timeout: DefaultStopTimeout},
 		Restart:     defaultRestart(),
-		Cleanup:     Cleanup{Timeout: time.Second},
+		Cleanup:     Cleanup{Timeout: time.Second, Blocks: true},
 		Logs:        Logs{Size: 10 << 20, Files: 5},
 		Takeover:    policy.Exclusive,
 		OnCrashLoop: policy.CrashNextNode,
@@ -302,7 +303,7 @@ func (a *App) keys() []key {
 func (a *App) specKeys() []key {
 	return []key{
 		{"nodes", a.entry.nodesField(),
-			"Where the app [may run](#which-nodes-are-all), best first. **Without it, each node that starts the app runs an instance.**"},
+			"Where the app [may run](#which-nodes-are-all), best first. Each app needs it. `all` runs one instance, and `each` runs one on each node."},
 		{"failover_timeout", a.entry.timeoutField().withDefault("0s"), "How long the app waits for a dead node. It waits longer if [it would lose data](data.md#when-does-the-app-start-on-a-copy)."},
 		{"takeover", takeoverMode(a),
 			"With `never`, the app doesn't move back to a better node."},
@@ -340,7 +341,7 @@ func (c *Cleanup) keys() []key {
 	return []key{
 		{"command", command(&c.Command), "[Runs after each end](apps.md#how-do-i-remove-what-an-app-leaves-behind) of the app. Short form: `cleanup: [...]`."},
 		{"timeout", duration(&c.Timeout, time.Millisecond), "A part of the lease. Allow 300 ms more than the command needs."},
-		{"on_failure", either(&c.Blocks, "block", "continue"), "With `block`, a failed cleanup stops the app everywhere until `regent reset`."},
+		{"on_failure", onFailure(c), "After a failed cleanup or stop of a oneshot unit, no node starts the app until `regent reset`. With `continue`, the other nodes do."},
 	}
 }
 

@@ -208,7 +208,7 @@ func TestRichConfigLoadsWithExpectedValues(t *testing.T) {
 		Stop:        Stop{"INT", 0},
 		Restart:     policy.Restart{Max: 7, Within: time.Second, Backoff: 0},
 		StartPhases: []policy.Phase{{Name: "init"}, {Name: "go", Args: "[1000]"}},
-		Cleanup:     Cleanup{Timeout: time.Second}, Included: []policy.App{"part"},
+		Cleanup:     Cleanup{Timeout: time.Second, Blocks: true}, Included: []policy.App{"part"},
 		Failback: policy.Failback{Delay: policy.Duration(time.Second), HealthyFor: policy.Duration(time.Minute), Window: "02:00-05:00", MaxPerHour: 6},
 		Takeover: policy.Never, FullStart: true, OnCrashLoop: policy.CrashStop, CrashLoopGiven: true, freeze: 2 * time.Minute, freezeGiven: true,
 	}

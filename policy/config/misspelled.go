@@ -32,39 +32,13 @@ func SuggestNode(name node.Name, listed []node.Name) string {
 	return "The listed nodes include " + join(listed[:min(len(listed), shownMax)], plain) + "."
 }
 
-// warnAboutLocalApp warns about an app that has a command, but is not distributed like the others.
-func (d *decoder) warnAboutLocalApp(c *Config, name policy.App, withoutCommand []string) {
-	if similar := MostSimilar(string(name), withoutCommand); similar != "" {
-		w := d.warnf(c.at.distributed, "%s is in distributed but has no command, and %s has a command but is not in distributed. Did you mean %[2]s?", similar, name)
-		w.Hint = "use the same name in distributed and in apps"
-		return
+// misspelledApp is about an app with a command and no list, whose name resembles that of an app with a list and no command.
+func misspelledApp(name policy.App, similar string, at Position) Diagnostic {
+	return Diagnostic{
+		Position: at,
+		Message:  fmt.Sprintf("%s is in distributed but has no command, and %s has a command but is not in distributed. Did you mean %[2]s?", similar, name),
+		Hint:     "use the same name in distributed and in apps. If they are two apps, give " + string(name) + " the key nodes",
 	}
-	w := d.warnf(c.at.distributed, "%s has no list of nodes: every node that starts it runs an instance", name)
-	w.Hint = "if only one instance may run, give the app the key nodes"
-}
-
-// warnAboutNoLists is for files in which no app has nodes. These keys make sense only for an app that runs once.
-// A node that only knows the address of a voter takes its lists from the cluster.
-func (d *decoder) warnAboutNoLists(c *Config, a *App) {
-	var has string
-	switch {
-	case c.ClientOnly(""), a.Schedule.IsSet(), a.CopyEvery > 0: // the last two have warnings of their own
-		return
-	case len(a.FloatingIPs) > 0:
-		has = "floating_ip"
-	case len(a.Mounts) > 0:
-		has = "mount"
-	case len(a.Data) > 0:
-		has = "data"
-	case a.Compose != "":
-		has = "compose"
-	case a.Unit != "":
-		has = "unit"
-	default:
-		return
-	}
-	w := d.warnf(d.entryAt[entryID{"apps", string(a.Name)}], "%s has %s, but no key nodes, so regent does not keep it on exactly one machine", a.Name, has)
-	w.Hint = "add nodes: all. If another file of the node has the list, check both with --merge"
 }
 
 // isOtherWord reports whether a short name is no typo of a similar key. Two edits turn almost any three letters into any others.

@@ -92,11 +92,6 @@ func TestShellSyntaxInEachCommand(t *testing.T) {
 
 func TestMistakesInApps(t *testing.T) {
 	for _, tt := range []struct{ text, kind, want string }{
-		{machinesABC + "apps: {web: {unit: a.service}}", "warning", "web has unit, but no key nodes"},
-		{"apps: {web: {compose: /c.yaml}}", "warning", "web has compose, but no key nodes"},
-		{"apps: {web: {floating_ip: 10.0.0.9/24}}", "warning", "web has floating_ip, but no key nodes"},
-		{"apps: {web: {command: [x], data: /srv/x}}", "warning", "web has data, but no key nodes"},
-		{machinesABC + "apps: {web: {command: [x]}}", "ok", ""},
 		{"addresses: {n@a: {client: 'a:1'}}\napps: {web: {unit: a.service}}", "ok", ""},
 		{machinesABC + "apps:\n  web:\n", "warning", "web has no keys"},
 		{machinesABC + "defaults: {nodes: all}\napps:\n  web:\n", "warning", "web has no keys"},

@@ -202,9 +202,6 @@ func (d *decoder) checkMounts(c *Config) {
 	var all []listedMount
 	byDevice := map[string]listedMount{}
 	for _, a := range c.Apps {
-		if _, distributed := c.Spec(a.Name); !distributed && len(a.Mounts) > 0 && len(c.Specs) > 0 {
-			d.warnf(d.entryAt[entryID{"apps", string(a.Name)}], "%s can't start: an app with mount needs the key nodes", a.Name)
-		}
 		for _, m := range a.Mounts {
 			listed := listedMount{m, a.Name, m.Path + "/"}
 			if other, twice := byDevice[m.Device]; twice {

@@ -1,6 +1,6 @@
 package config
 
-// This file reads the keys "nodes" and "failover_timeout" of an app, and the list "all".
+// This file reads the keys "nodes" and "failover_timeout" of an app, and the words "all" and "each".
 
 import (
 	"cmp"
@@ -15,14 +15,25 @@ import (
 // ownEntry is an entry of "distributed" that stands inside its app. decoder.finish moves it to Config.Specs.
 type ownEntry struct {
 	groups             [][]node.Name
+	each               bool // instead of groups
 	timeout            policy.Timeout
 	nodesAt, timeoutAt Position
 }
 
-// Both keys are printed under "distributed", so that the two forms give the same text.
+// Both keys are printed under "distributed", so that the two forms give the same text. Only "regent config show" prints "each",
+// so an app that gets this word does not restart.
 
 func (e *ownEntry) nodesField() field {
-	return nodeGroups(&e.groups).at(&e.nodesAt).printIfUnset(func() bool { return true }, "")
+	f := nodeGroups(&e.groups)
+	f.allowed += ", " + code(each)
+	readList := f.read
+	f.read = func(d *decoder, v tree.Value, what string) {
+		e.groups, e.each = nil, v.IsText() && v.Text == each
+		if !e.each {
+			readList(d, v, what)
+		}
+	}
+	return f.at(&e.nodesAt).printIfUnset(func() bool { return true }, "")
 }
 
 func (e *ownEntry) timeoutField() field {
@@ -51,6 +62,11 @@ func (d *decoder) placeApps(c *Config) {
 			d.errorf(cmp.Or(e.nodesAt, e.timeoutAt), "%s also has an entry in distributed", a.Name).Hint = "remove that entry, and keep nodes and failover_timeout in the app"
 		case e.nodesAt == Position{}:
 			d.errorf(e.timeoutAt, "%s has failover_timeout, but no nodes", a.Name).Hint = "add nodes: all, or a list of nodes"
+		case e.each && e.timeoutAt != Position{}:
+			d.errorf(e.timeoutAt, "%s has failover_timeout, but runs on each node", a.Name).Hint = "remove failover_timeout. Or write nodes: all for exactly one instance"
+		case e.each:
+			a.OnEachNode = true
+			d.checkEach(*a, e.nodesAt)
 		case e.groups != nil:
 			c.Specs = append(c.Specs, policy.Spec{App: a.Name, Timeout: e.timeout, Groups: e.groups})
 			c.at.distributed = cmp.Or(c.at.distributed, e.nodesAt)

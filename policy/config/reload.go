@@ -167,6 +167,11 @@ func (node Running) compareApp(old, wanted *App) (changes []Change) {
 	if a.RestartGiven == b.RestartGiven { // print both, so that a new health check does not look like a change of restart
 		a.RestartGiven, b.RestartGiven = true, true
 	}
+	// This key restarts nothing. It also counts if the files only write its default out: see App.hashedSettings.
+	if before, after := a.Cleanup.onFailureText(), b.Cleanup.onFailureText(); before != after {
+		changes = append(changes, Change{Key: appKey(a.Name) + ".cleanup.on_failure", Effect: Changed, Detail: fromTo(before, after)})
+		a.Cleanup.Blocks = b.Cleanup.Blocks
+	}
 	before, after := a.settings(), b.settings()
 	for _, key := range before.Differing(after) {
 		c := Change{Key: key, Effect: Changed, Detail: fromTo(before[key], after[key])}

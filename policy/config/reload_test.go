@@ -79,7 +79,7 @@ func TestMisspelledNames(t *testing.T) {
 	if c.IsUnlisted("n1@a") || c.IsUnlisted("z@z") || !fromYAML(t, webList+"apps: {job: {command: [job]}}").IsUnlisted("n9@a") {
 		t.Error("a node of a list or a voter gets a warning, or a local app hides the warning")
 	}
-	if w := fromYAML(t, strings.Replace(webList, "web", "wbe", 1)+"apps: {web: {command: [web]}}").Warnings; len(w) != 1 || !strings.Contains(w[0].Message, "Did you mean web?") {
+	if w := fromYAML(t, strings.Replace(webList, "web", "wbe", 1)+"apps: {web: {command: [web]}}").Refusals(); len(w) != 1 || !strings.Contains(w[0].Message, "Did you mean web?") {
 		t.Errorf("warnings: %v", w)
 	}
 }

@@ -93,8 +93,9 @@ func (d *decoder) distributeJobs(c *Config, withoutCommand []string) {
 			d.warnf(d.entryAt[entryID{"schedule", string(a.Name)}], "these files name no nodes for the job %s", a.Name).Hint = "unless this machine is a cluster of its own, give the job the key nodes"
 			continue
 		}
-		if MostSimilar(string(a.Name), withoutCommand) != "" {
-			d.warnAboutLocalApp(c, a.Name, withoutCommand)
+		if similar := MostSimilar(string(a.Name), withoutCommand); similar != "" {
+			problem := misspelledApp(a.Name, similar, c.at.distributed)
+			d.warnf(problem.Position, "%s", problem.Message).Hint = problem.Hint
 		}
 		added = append(added, policy.Spec{App: a.Name, Groups: [][]node.Name{nodes}})
 		c.at.unlistedJobs = append(c.at.unlistedJobs, a.Name)

@@ -159,6 +159,8 @@ func (f field) schema() schema {
 		return s
 	case strings.HasSuffix(one, "`all`"):
 		return anyOf(only("all"), listOf(anyOf(scalar(), listOf(scalar()))))
+	case strings.HasSuffix(one, code(each)):
+		return anyOf(only("all", each), listOf(anyOf(scalar(), listOf(scalar()))))
 	case strings.HasPrefix(one, "list of"):
 		return listOf(schema{})
 	case one == "string" && f.entry != "": // a variable

@@ -44,7 +44,7 @@ func (s Settings) add(prefix string, keys []key) {
 func (c *Config) OwnSettings() Settings {
 	s := c.nodeSettings()
 	for _, a := range c.Apps {
-		maps.Copy(s, a.settings())
+		maps.Copy(s, a.hashedSettings())
 	}
 	return s
 }
@@ -69,6 +69,13 @@ func (a App) settings() Settings {
 	s := Settings{}
 	s.add(appKey(a.Name)+".", keys)
 	return s
+}
+
+// hashedSettings returns the settings that nodes compare. The same file must give the same text as in version 0.6.0,
+// in which the default of on_failure was "continue".
+func (a App) hashedSettings() Settings {
+	a.Cleanup.Blocks = a.Cleanup.Blocks && a.Cleanup.onFailureGiven
+	return a.settings()
 }
 
 func appKey(app policy.App) string { return "apps." + string(app) }
@@ -100,7 +107,7 @@ func (c *Config) Compared(self node.Name, lease policy.Lease) Settings {
 	apps := slices.DeleteFunc(slices.Clone(c.Apps), func(a App) bool { return !a.Defined() })
 	texts := convert(apps, func(a App) string {
 		a.StopTimeoutGiven, a.RestartGiven = true, true // nodes of version 0.2.0 hash the defaults, too
-		return printMap(a.settings(), plain)
+		return printMap(a.hashedSettings(), plain)
 	})
 	if len(apps) > comparedAppsMax {
 		s["apps"] = strings.Join(texts, "")

@@ -64,6 +64,9 @@ func (c *Config) shownKeys(a *App, sharesWhen bool) []key {
 			k.show(auto)
 		}
 	}
+	if a.OnEachNode {
+		findKey(keys, "nodes").show(each)
+	}
 	showAuto(findKey(keys, "freeze"), !a.Local && a.Defined() && c.Freeze(*a).Bar == "")
 	showAuto(findKey(keys, "start_timeout"), true)
 	showAuto(findKey(keys, "max_lag"), len(a.Data) > 0)

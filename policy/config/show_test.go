@@ -17,6 +17,7 @@ const showHead = "servers: [n@a, n@b, n@c]\nlease: 1m\n"
 // appKinds are the keys of an app "web" before a test adds one.
 var appKinds = []string{
 	"command: [x]",
+	"nodes: each, command: [x]",
 	"nodes: all",
 	"nodes: all, command: [x]",
 	"nodes: all, command: [x], with: [db], cleanup: [x], announce: [x], floating_ip: {address: 10.0.0.8/24}",
@@ -93,6 +94,11 @@ func loadTexts(texts ...string) (*Config, error) {
 
 // difference says how a node would notice that it reads b in the place of a.
 func difference(a, b *Config) string {
+	for i, app := range b.Apps { // see TestOnFailureKeepsTheHashesAndRestartsNothing
+		if old, ok := a.App(app.Name); ok && old.Cleanup.Blocks && app.Cleanup.Blocks {
+			b.Apps[i].Cleanup.onFailureGiven = old.Cleanup.onFailureGiven
+		}
+	}
 	lease, _ := a.Timing(false)
 	node := Running{Config: a, Lease: lease, Specs: a.Specs, Runs: []policy.App{"web", "db"}, Check: func(App) error { return nil }}
 	changes := PlanReload(node, b).Changes
@@ -107,8 +113,8 @@ func difference(a, b *Config) string {
 	case b.LacksZone("web") && !a.LacksZone("web"):
 		return "the job has lost its zone"
 	}
-	for _, w := range b.Warnings {
-		if !slices.ContainsFunc(a.Warnings, func(old Diagnostic) bool { return old.Message == w.Message }) {
+	for _, w := range b.WarningsAndRefusals() {
+		if !slices.ContainsFunc(a.WarningsAndRefusals(), func(old Diagnostic) bool { return old.Message == w.Message }) {
 			return "there is a new warning: " + w.Message
 		}
 	}
@@ -145,7 +151,7 @@ func TestWhatIsShownMeansTheSameForEveryKey(t *testing.T) {
 			fits := false
 			bases := basesFor(k)
 			if isCheck(k) { // they are many, and do the same for each kind of app
-				bases = []string{bases[2], bases[4]}
+				bases = []string{bases[3], bases[5]}
 			}
 			for _, base := range bases {
 				for _, value := range samples(k) {

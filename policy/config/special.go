@@ -88,8 +88,12 @@ func (d *decoder) nodeGroups(v tree.Value, _ string) (groups [][]node.Name) {
 	if v.IsText() && v.Text == "all" {
 		return d.allNodes(v)
 	}
-	if word := strings.ToLower(strings.TrimRight(v.Text, ".,;")); word == "all" || word == "any" || word == "*" {
-		d.expected(v, "a list of nodes").Hint = "for each machine of the file, write all"
+	switch strings.ToLower(strings.TrimRight(v.Text, ".,;")) {
+	case "all", "any", "*":
+		d.expected(v, "a list of nodes").Hint = "for one instance on any machine of the file, write all"
+		return nil
+	case each, "every", "everywhere", "local":
+		d.expected(v, "a list of nodes").Hint = "for one instance on each node, write nodes: each in the app, and leave it out of distributed"
 		return nil
 	}
 	before := len(d.errors)

@@ -23,6 +23,7 @@ type Survey struct {
 
 	Apps    []policy.App                `json:"apps,omitempty"` // the node could run these apps with the files
 	After   map[policy.App][]policy.App `json:"after,omitempty"`
+	Each    []policy.App                `json:"each,omitempty"`    // these have "nodes: each"
 	Dropped []policy.App                `json:"dropped,omitempty"` // the node defines these apps, and the files don't
 	Waiting []policy.App                `json:"waiting,omitempty"` // their cleanups need a longer lease, and so a restart of the node
 
@@ -64,6 +65,9 @@ func (r Reload) Survey(used, files *Config, inGo func(policy.App) bool) Survey {
 	for _, a := range files.Apps {
 		if a.Defined() || inGo(a.Name) {
 			s.Apps = append(s.Apps, a.Name)
+		}
+		if a.OnEachNode {
+			s.Each = append(s.Each, a.Name)
 		}
 		if len(a.After) > 0 {
 			s.After = put(s.After, a.Name, a.After)

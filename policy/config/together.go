@@ -148,6 +148,10 @@ func (d *decoder) shareGroupSpec(c *Config, group []policy.App, at Position) (ad
 			entries = append(entries, *s)
 		}
 		a, _ := c.App(member)
+		if a.OnEachNode {
+			d.errorf(at, "with joins %s, but %s runs on each node", join(group, plain), member).Hint = "a group runs on one node. Give it nodes: all, or use after"
+			return nil
+		}
 		if a.Schedule.IsSet() && member != group[0] && (a.Takeover == policy.Never && takeover != policy.Never || cmp.Or(failback, a.Failback) != failback) {
 			d.warnf(at, "takeover or failback of the job %s also holds for %s", member, group[0]).Hint = "move that key to " + string(group[0]) + ", or remove it"
 		}

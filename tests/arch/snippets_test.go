@@ -109,7 +109,7 @@ func loads(t *testing.T, where, text string) {
 		t.Errorf("%s shows a configuration that does not load:\n%s%v", where, text, err)
 		return
 	}
-	for _, w := range c.Warnings {
+	for _, w := range c.WarningsAndRefusals() {
 		t.Errorf("%s shows a configuration with a warning: %v (%s)", where, w, w.Hint)
 	}
 }

@@ -19,7 +19,7 @@ import (
 // cluster replace those of the configuration.
 func Config(c *config.Config, self node.Name, external bool, running []config.Address) []Check {
 	checks := []Check{ok("configuration", "apps %d, nodes %s", len(c.Apps), names(c.Nodes()))}
-	for _, w := range c.Warnings {
+	for _, w := range c.WarningsAndRefusals() {
 		checks = append(checks, warning("configuration", w.Hint, "%s: %s", w.Position, w.Message))
 	}
 	l, err := c.Timing(external)

@@ -61,7 +61,8 @@ func (d Definitions) Configs() (all []machine.AppConfig) {
 			After: a.After, HasAddresses: len(a.FloatingIPs) > 0, HasData: len(w.VisibleData()) > 0,
 		}
 		c.OnCrashLoop, c.CrashLoopGiven = a.OnCrashLoop, a.CrashLoopGiven
-		if c.CleanupBlocks = a.Cleanup.Blocks || len(a.Mounts) > 0; a.Checks.Eligible.IsSet() {
+		c.CleanupBlocks = a.Cleanup.Blocks || len(a.Mounts) > 0 // a disk that is still mounted always blocks
+		if a.Checks.Eligible.IsSet() {
 			c.EligibleRetries = a.Checks.Eligible.Retries
 		}
 		if d.Config.Rules != policy.ErlangRules || a.CrashLoopGiven {

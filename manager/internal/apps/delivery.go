@@ -197,6 +197,12 @@ func (r *Reloader) check(ctx context.Context, step applying.Request) applying.An
 	if a.Cookie = keys.Fingerprint(); c == nil {
 		return a
 	}
+	for _, refusal := range r.refusals(c) {
+		a.Errors = append(a.Errors, aboutFile(refusal.Diagnostic, o.name)...)
+	}
+	if len(a.Errors) > 0 {
+		return a
+	}
 	plan, err := r.Plan(c)
 	var trial applying.Trial
 	if err == nil {

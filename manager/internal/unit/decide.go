@@ -41,6 +41,7 @@ type state struct {
 	stopTime                                             time.Duration // TimeoutStopSec
 	sockets                                              []string
 	commands                                             [][]string // of ExecStart
+	preCommands                                          [][]string // of ExecStartPre
 
 	checksConditions        bool   // ExecCondition runs
 	invocation              string // each start has another

@@ -97,17 +97,11 @@ func (s service) undo() error {
 	if err == nil && (half || before.active == "failed") {
 		st, err = s.repeatStop()
 	}
-	switch {
-	case err != nil:
-		return err
-	case half && st.result != "timeout": // a stop may well fail if it finds nothing to undo
-		_ = s.ResetFailed()
-		if _, err := s.IsLoaded(); err != nil { // the connection has broken, and the next attempt needs the note
-			return err
-		}
-		noteHalfStarted(s.Name, false)
-	case st.active == "failed":
-		noteHalfStarted(s.Name, false)
+	if err != nil {
+		return err // the next attempt needs the note
+	}
+	noteHalfStarted(s.Name, false)
+	if st.active == "failed" { // after half a start too: nobody knows how far that has come
 		return st.failedStop(s.Name)
 	}
 	return nil

@@ -68,6 +68,7 @@ func (s service) stateFrom(all map[string]any) state {
 	st.activeFrom, st.activeUntil = systemd.Property[uint64](all, "ActiveEnterTimestampMonotonic"), systemd.Property[uint64](all, "ActiveExitTimestampMonotonic")
 	st.requires, st.before = append(systemd.Property[[]string](all, "Requires"), systemd.Property[[]string](all, "BindsTo")...), systemd.Property[[]string](all, "Before")
 	st.commands, st.stopCommands = commandsOf(all, "ExecStart"), append(commandsOf(all, "ExecStop"), commandsOf(all, "ExecStopPost")...)
+	st.preCommands = commandsOf(all, "ExecStartPre")
 	st.remains, st.refusesStop = systemd.Property[bool](all, "RemainAfterExit"), systemd.Property[bool](all, "RefuseManualStop")
 	st.fragment, st.wants = text("FragmentPath"), systemd.Property[[]string](all, "Wants")
 	st.parts = slices.DeleteFunc(systemd.Property[[]string](all, "ConsistsOf"), func(name string) bool { return !strings.HasSuffix(name, ".service") })
@@ -113,12 +114,12 @@ func (st state) refusal(name string, isJob bool) error {
 	case strings.Contains(st.successCodes, skipCode):
 		return fmt.Errorf("%s lists %s in SuccessExitStatus, so regent could not keep it from starting. Remove that code from the unit", name, skipCode)
 	}
-	for _, command := range st.commands {
-		if e := config.FindEscape(command); e.KeepsGuests() {
-			return fmt.Errorf("%s runs %s, whose containers or virtual machines survive it, so they could run on two machines. Leave this unit to systemd, and make each guest an app: with podman run --cgroups=split, or with qemu as its command", name, e)
-		} else if e != "" && e != "/etc/init.d" { // an init script that systemd runs stays in the unit
-			return fmt.Errorf("%s uses %s, whose work regent could not kill. Let ExecStart run the program itself, or podman run --cgroups=split", name, e)
-		}
+	switch e, barsStart := config.FindEscapeInUnit(st.commands, st.preCommands); {
+	case !barsStart:
+	case e.KeepsGuests():
+		return fmt.Errorf("%s runs %s, whose containers or virtual machines survive it, so they could run on two machines. Leave this unit to systemd, and make each guest an app: with podman run --cgroups=split, or with qemu as its command", name, e)
+	case !isJob: // each run of a job begins only once
+		return fmt.Errorf("%s uses %s, whose work regent could not kill. Instead, %s", name, e, e.Hint())
 	}
 	return nil
 }

@@ -91,8 +91,8 @@ func (w Workload) HasProcesses() bool {
 
 // Escape names the program to which the app hands work that regent can't stop. It is empty for most apps.
 func (w Workload) Escape() config.Escape {
-	if c, ok := w.body.(command); ok {
-		return config.FindEscape(c.Command)
+	if _, ok := w.body.(command); ok {
+		return w.def.Escape()
 	}
 	return ""
 }

@@ -10,8 +10,7 @@ apps:
     ready: {exec: [mountpoint, -q, /srv/www]}
     cleanup:
       command: [sh, -c, "if mountpoint -q /srv/www; then umount /srv/www; fi"]
-      timeout: 3s
-      on_failure: block # if the unmount fails, no other machine mounts the files
+      timeout: 3s # if the unmount fails or is late, no other machine mounts the files
 
   web:
     # The nodes are equal, so the group does not move back when a node returns.

@@ -303,7 +303,7 @@ func (a *App) keys() []key {
 func (a *App) specKeys() []key {
 	return []key{
 		{"nodes", a.entry.nodesField(),
-			"Where the app [may run](#which-nodes-are-all), best first. Each app needs it. `all` runs one instance, and `each` runs one on each node."},
+			"Where the app [may run](#which-nodes-are-all), best first. A list or `all` gives one instance, and `each` one on each node."},
 		{"failover_timeout", a.entry.timeoutField().withDefault("0s"), "How long the app waits for a dead node. It waits longer if [it would lose data](data.md#when-does-the-app-start-on-a-copy)."},
 		{"takeover", takeoverMode(a),
 			"With `never`, the app doesn't move back to a better node."},

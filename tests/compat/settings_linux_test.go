@@ -32,6 +32,9 @@ func TestOldKeysAndValues(t *testing.T) {
 	h := rig.NewHost(t)
 	for _, file := range []string{"all.yaml", "all.config"} {
 		text := strings.Join(lines(t, file), "\n")
+		h.Must("config", "show", h.Write(file, text))
+		// A node still boots with a local app that does not say so, but "config check" refuses it under regent's rules.
+		text = strings.Replace(text, "local: {", "local: {nodes: each, ", 1)
 		r := h.Run("config", "check", h.Write(file, text))
 		if r.Code != 0 || !strings.Contains(r.Out+r.ErrOut, "takeover overlap acts as exclusive") {
 			t.Errorf("%s: %+v", file, r)

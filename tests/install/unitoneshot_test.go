@@ -30,7 +30,7 @@ func TestOneshotUnitMoves(t *testing.T) {
 
 func TestStopOfAOneshotUnitIsACleanup(t *testing.T) {
 	t.Parallel()
-	m := alone(t, "work: {unit: work.service, stop: {timeout: 1s}, cleanup: {timeout: 20s, on_failure: block}}\nall: {unit: all.service}\njob: {unit: job.service}",
+	m := alone(t, "work: {unit: work.service, stop: {timeout: 1s}, cleanup: {timeout: 20s}}\nall: {unit: all.service}\njob: {unit: job.service}",
 		"work.service\n"+oneshot+"ExecStart=/bin/sh -ec 'mkdir /run/work; while test -e /run/slow; do sleep 0.1; done'\nExecStop=/bin/rmdir /run/work",
 		"all.service\n[Unit]\nWants=all@main.service\n"+oneshot+"ExecStart=/bin/true", "all@.service\n[Unit]\nPartOf=all.service\n"+sleeper,
 		"job.service\n[Service]\nType=oneshot\nExecStart=/bin/sync")
@@ -56,6 +56,12 @@ func TestStopOfAOneshotUnitIsACleanup(t *testing.T) {
 	m.asRoot(t, "regent start work; touch /run/work/busy; ! systemctl restart work")
 	m.awaits(t, "sudo regent why work", "regent reset work")
 	m.asRoot(t, "regent stop work || true; rm /run/work/busy; regent reset work; test ! -e /run/work")
+
+	t.Log("the stop after a failed first start counts too")
+	m.asRoot(t, "mkdir -p /run/work/busy")
+	m.fails(t, "sudo regent start work", "")
+	m.awaits(t, "sudo regent why work", "the stop of work.service has failed")
+	m.asRoot(t, "regent stop work || true; rmdir /run/work/busy; regent reset work; test ! -e /run/work")
 
 	t.Log("the node dies halfway through a start")
 	m.asRoot(t, noRestart+"touch /run/slow; regent start work >/dev/null 2>&1 &")

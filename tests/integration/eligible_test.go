@@ -67,8 +67,7 @@ func TestPlannedMoveRepeatsTheCleanup(t *testing.T) {
 
 func TestFailedCleanupBlocksAPlannedMove(t *testing.T) {
 	t.Parallel()
-	app := strings.Replace(cleanedApp, "60s", "60s, on_failure: block", 1)
-	c := newCleaned(t, onTwoNodes+"apps: {myapp: "+app+", stop: {timeout: 300ms}}}", "node2@lxw", "node1@lxw")
+	c := newCleaned(t, onTwoNodes+"apps: {myapp: "+cleanedApp+", stop: {timeout: 300ms}}}", "node2@lxw", "node1@lxw")
 	c.did("start myapp node1")
 	c.Write("fail", "yes")
 	c.Fails(1, []string{"starts nowhere", "device is busy", "regent reset myapp"}, "takeover", "myapp", "--to", "node2@lxw", "--timeout", "1h")

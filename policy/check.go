@@ -85,7 +85,7 @@ func (c Checks) CountHealth(h Health, result error, now time.Duration) (_ Health
 
 // Condition describes the health of an instance in short, readable texts.
 type Condition struct {
-	StatusText string `json:"status_text,omitempty"` // the app's last STATUS= message
+	StatusText string `json:"status_text,omitempty"` // what a job or a slow stop waits for, in regent's words
 	Ineligible string `json:"ineligible,omitempty"`  // why the instance's node fails the check "eligible"
 	Check      string `json:"check,omitempty"`       // why the last check failed; empty if it passed
 	Services   string `json:"services,omitempty"`    // of a Compose project, such as "db: running, healthy; migrate: finished"

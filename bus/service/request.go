@@ -64,7 +64,7 @@ var verbs = map[string]struct {
 	check  func(Request) error
 }{
 	VerbStatus:     {[]string{"history", "examine", "page"}, checkStatus},
-	VerbLogs:       {[]string{"app", "from", "tail", "since"}, checkLogs},
+	VerbLogs:       {[]string{"app", "from", "tail", "since", "excerpts"}, checkLogs},
 	VerbStart:      {[]string{"app", "type", "cluster", "user"}, checkApp},
 	VerbStop:       {[]string{"app", "all", "cluster", "reason", "user"}, checkApp},
 	VerbTakeover:   {[]string{"app", "type", "rehearse", "lose_data"}, checkTakeover},

@@ -87,7 +87,10 @@ func (t *target) run(user cred.User, do func(context.Context, *client) error) er
 		return err
 	}
 	defer c.close()
-	return do(ctx, c)
+	began := time.Now()
+	err = do(ctx, c)
+	c.addLastLines(err, began)
+	return err
 }
 
 // withTimeout returns the context of the command, limited by --timeout.

@@ -35,6 +35,8 @@ type ExitError struct {
 	What string // what the program tried; may be empty
 	Err  error  // why it failed
 	Hint string // what the user can do; may be empty
+
+	LastLines []string // of the apps that have caused it; see excerpts.go
 }
 
 func (e *ExitError) Error() string {
@@ -143,11 +145,11 @@ func report(w io.Writer, err error) int {
 		}
 		return e.Code
 	}
-	printError(w, e.Error(), e.Hint)
+	printError(w, e.Error(), e.Hint, e.LastLines...)
 	return e.Code
 }
 
-func printError(w io.Writer, text, hint string) {
+func printError(w io.Writer, text, hint string, details ...string) {
 	var priority string
 	if journal.Gets(os.Stderr) {
 		if priority = journal.Error; strings.HasPrefix(text, "warning: ") {
@@ -155,6 +157,9 @@ func printError(w io.Writer, text, hint string) {
 		}
 	}
 	fmt.Fprintln(w, priority+"regent:", oneLine(tokenForm.ReplaceAllString(text, "[token]")))
+	for _, line := range details {
+		fmt.Fprintln(w, priority+oneLine(tokenForm.ReplaceAllString(line, "[token]")))
+	}
 	if hint != "" {
 		fmt.Fprintln(w, priority+"hint:", oneLine(tokenForm.ReplaceAllString(hint, "[token]")))
 	}

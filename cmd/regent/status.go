@@ -167,16 +167,26 @@ func (t *target) checkStatus(names []string, only bool) error {
 		mustRun = append(mustRun, app)
 	}
 	var verdict status.Verdict
-	err := t.printStatus(func(d *status.Document, _ palette) (any, string) {
+	err := t.run(forRequests, func(ctx context.Context, c *client) error {
+		d, err := c.statusOrRefusal(ctx)
+		if err != nil {
+			return err
+		}
 		if only {
 			verdict = d.CheckOnly(mustRun)
 		} else {
 			verdict = d.CheckNames(mustRun)
 		}
-		return struct {
+		text := checkText(verdict.Troubles)
+		if !wantsJSON(t.command) { // scripts pass the JSON on to other readers
+			for _, line := range c.excerptsOfTroubles(ctx, d, verdict.Troubles).Lines() {
+				text += line + "\n"
+			}
+		}
+		return printResult(t.command, struct {
 			*status.Document
 			Check status.Verdict `json:"check"`
-		}{d, verdict}, checkText(verdict.Troubles)
+		}{d, verdict}, text)
 	})
 	switch {
 	case err != nil || verdict.Level == status.AllWell:

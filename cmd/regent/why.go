@@ -23,7 +23,7 @@ func newWhy() *cobra.Command {
 		Short:       "Explain why an app runs where it runs, or does not run",
 		Long: `Explains why an app runs on its node, or why it runs nowhere. For each other node in the app's
 list, the command says why that node was not chosen. It also shows how long each step of the
-last move took.
+last move took. From the role operator on, it adds the last lines of an app that has failed.
 
 With --without, the command says what would happen to the app if those nodes went down now.`,
 		Example: `  regent why myapp
@@ -57,6 +57,7 @@ With --without, the command says what would happen to the app if those nodes wen
 					return printResult(cmd, why, why.Text())
 				}
 				why := doc.Explain(a)
+				why.Excerpts = c.excerpts(ctx, doc, a.ExcerptsOfWhy())
 				ctx, cancel := context.WithTimeout(ctx, historyMax)
 				defer cancel()
 				events, missing, err := c.historyByTime(ctx, kv.EventFilter{App: app, WithNodes: true, LastMove: true})

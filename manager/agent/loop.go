@@ -415,9 +415,9 @@ func (l *loop) startApp(a machine.StartApp) {
 			l.Post(machine.CleanupFailed{Run: a.Run, Error: truncate(err.Error()), Fault: fault.Of(err)})
 		}
 		if e := i.Result(); e.Started {
-			l.Post(machine.Exited{Run: a.Run, WrongData: errors.Is(e.Err, appdata.ErrRefused), Fault: fault.Of(e.Err), Unfit: !e.Normal && unfit(), Normal: e.Normal, UnitFinished: e.UnitFinished, Unhealthy: e.Unhealthy, Status: e.Status, Cause: e.Cause, Reason: truncate(e.Text())})
+			l.Post(machine.Exited{Run: a.Run, WrongData: errors.Is(e.Err, appdata.ErrRefused), Fault: fault.Of(e.Err), Unfit: !e.Normal && unfit(), Normal: e.Normal, UnitFinished: e.UnitFinished, Unhealthy: e.Unhealthy, Status: e.Status, Cause: e.Cause, Reason: truncate(e.Reason)})
 		} else {
-			l.Post(machine.StartFailed{Run: a.Run, WrongData: errors.Is(e.Err, appdata.ErrRefused), Fault: fault.Of(e.Err), Unfit: unfit(), NeverReady: e.NeverReady, LastLines: e.LastLines, Status: e.Status, Cause: e.Cause, Reason: truncate(e.Text())})
+			l.Post(machine.StartFailed{Run: a.Run, WrongData: errors.Is(e.Err, appdata.ErrRefused), Fault: fault.Of(e.Err), Unfit: unfit(), NeverReady: e.NeverReady, Status: e.Status, Cause: e.Cause, Reason: truncate(e.Reason)})
 		}
 	})
 }

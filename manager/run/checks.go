@@ -28,7 +28,7 @@ import (
 )
 
 // Probe makes one attempt of a check. It returns when ctx ends, or earlier. Other nodes show its error,
-// so the error must not quote a URL or arguments: they may contain passwords.
+// so the error must not quote a URL, arguments or output: they may contain passwords.
 type Probe func(ctx context.Context) error
 
 // unhealthy is the reason for a stop after failed health checks.
@@ -184,7 +184,7 @@ func (i *Instance) withChecks(e Result) Result {
 // gets only the newest value.
 func (i *Instance) Conditions() <-chan policy.Condition { return i.conditions }
 
-// ShowStatus sets the text with which the app describes itself.
+// ShowStatus says what the instance waits for. Every role reads the text, so it must not come from the app.
 func (i *Instance) ShowStatus(text string) {
 	i.show(func(c *policy.Condition) { c.StatusText = shortLine(text) })
 }

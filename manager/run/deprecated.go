@@ -25,3 +25,28 @@ func (a *goApp) callStart(g Go) error {
 	}
 	return err
 }
+
+// Text returns the reason and the last lines.
+//
+// Deprecated: use Reason. Only people who may read the app's log may see LastLines.
+func (e Result) Text() string {
+	if e.LastLines == "" {
+		return e.Reason
+	}
+	return e.Reason + "; last lines: " + e.LastLines
+}
+
+// SetLastLines says how to get the end of the output while the instance is alive.
+//
+// Deprecated: the app's log has these lines.
+func (i *Instance) SetLastLines(get func() string) { i.lines.Store(&get) }
+
+// LastLines returns what the function of SetLastLines does.
+//
+// Deprecated: the app's log has these lines.
+func (i *Instance) LastLines() string {
+	if get := i.lines.Load(); get != nil {
+		return (*get)()
+	}
+	return ""
+}

@@ -67,19 +67,12 @@ type Result struct {
 	// Status is the exit status of a command that ended by itself, or 128 plus the number of a signal.
 	Status int
 	// LastLines is the end of a command's output, on one line and safe to print. A stop leaves it empty, except in a job.
+	// It may have secrets, so it never joins Reason.
 	LastLines string
 	// CleanupErr says why the cleanup has failed.
 	CleanupErr error
 	// StopErr says why a planned stop has ended in a kill.
 	StopErr error
-}
-
-// Text returns the reason and the last lines.
-func (e Result) Text() string {
-	if e.LastLines == "" {
-		return e.Reason
-	}
-	return e.Reason + "; last lines: " + e.LastLines
 }
 
 // Instance is one run of an app, from the beginning of its start until nothing of it is left. Any
@@ -90,7 +83,7 @@ type Instance struct {
 	stuck   chan int
 	exit    Result // valid when done is closed
 	pid     atomic.Int64
-	lines   atomic.Pointer[func() string]
+	lines   atomic.Pointer[func() string] // see deprecated.go
 
 	gone    chan struct{}
 	cleanUp func() error // nil: there is no cleanup
@@ -260,17 +253,6 @@ func (i *Instance) IsCommand() bool { return i.PID() != 0 && i.interruption.Load
 
 // MarkStuck reports a process that survives SIGKILL. It never blocks.
 func (i *Instance) MarkStuck(pid int) { async.Offer(i.stuck, pid) }
-
-// SetLastLines says how to get the end of the output while the instance is alive.
-func (i *Instance) SetLastLines(get func() string) { i.lines.Store(&get) }
-
-// LastLines returns the end of the output so far, like Result.LastLines.
-func (i *Instance) LastLines() string {
-	if get := i.lines.Load(); get != nil {
-		return (*get)()
-	}
-	return ""
-}
 
 // MarkReplaced reports the path of a program that still runs, but has been replaced on disk, or "". It never blocks.
 func (i *Instance) MarkReplaced(path string) { async.Offer(i.replaced, path) }

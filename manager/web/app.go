@@ -32,6 +32,8 @@ type appView struct {
 	MayRead bool
 	Log     remote.LogTail
 
+	Excerpts []string // the lines of Log that explain Why
+
 	known    []status.Move // from the history
 	lastLine time.Time     // when the log last changed
 }
@@ -74,6 +76,11 @@ func (v *appView) update(ctx context.Context, p remote.Picture, news bool) bool 
 	v.setMoves(withNewest(v.known, v.Row.App))
 	if v.MayRead && !v.Row.Singleton && !p.Outdated && v.Log.Update(ctx, c, p.Document, v.Row.App, news) {
 		changed, v.lastLine = true, time.Now()
+	}
+	if v.MayRead && !p.Outdated {
+		lines := c.Excerpts(ctx, p.Document, v.Row.App.ExcerptsOfWhy()).Lines()
+		changed = changed || !slices.Equal(lines, v.Excerpts)
+		v.Excerpts = lines
 	}
 	return changed
 }

@@ -132,7 +132,7 @@ const (
 	AppStopped     EventType = "app_stopped"      // a stop is complete
 	AppExited      EventType = "app_exited"       // an instance has ended by itself
 	ServiceDown    EventType = "service_down"     // a service of a running Compose project has ended, or was stopped
-	AnnounceFailed EventType = "announce_failed"  // the command announce has begun to fail; has its last line
+	AnnounceFailed EventType = "announce_failed"  // the command announce has begun to fail
 	AppFrozen      EventType = "app_frozen"       // a node without a lease has frozen an instance
 	AppThawed      EventType = "app_thawed"       // a frozen instance runs again
 	SingletonLost  EventType = "singleton_lost"   // "regent notify" has seen that a singleton has lost its owner, and that no standby has taken over

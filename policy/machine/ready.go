@@ -63,9 +63,7 @@ func (a *app) startTooLong(r *run) string {
 // that exceeds StartLimit is treated like any other failed restart.
 func (a *app) timedOut(r *run, killed runEnd) runEnd {
 	e := runEnd{kind: endStartFailed, duringStart: true, followUp: tryNextNode, cause: status.ExitCause{Kind: status.ExitStartTimeout}, reason: a.startTooLong(r)}
-	if e.unfit = killed.unfit; killed.lastLines != "" {
-		e.reason += "; last lines: " + killed.lastLines
-	}
+	e.unfit = killed.unfit
 	if a.StartLimit > 0 && a.claim != nil && a.claim.progress == startCompleted {
 		e.followUp = noRestart // decideRestart may still change this to a restart
 	}

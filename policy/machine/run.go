@@ -76,7 +76,6 @@ type runEnd struct {
 	status      int  // see status.Exit
 	cause       status.ExitCause
 	reason      string // without the prefix trouble.CrashLoop; see text
-	lastLines   string // see StartFailed
 	unfit       bool   // see Exited
 	wrongData   bool   // the app has not run, so whatever its type, the next node tries
 	onTrial     bool   // see endOnTrial
@@ -295,7 +294,7 @@ func (in Started) apply(m *Machine) {
 }
 
 func (in StartFailed) apply(m *Machine) {
-	e := runEnd{kind: endStartFailed, duringStart: true, status: in.Status, cause: in.Cause, reason: in.Reason, lastLines: in.LastLines, unfit: in.Unfit}
+	e := runEnd{kind: endStartFailed, duringStart: true, status: in.Status, cause: in.Cause, reason: in.Reason, unfit: in.Unfit}
 	e.cause.NeverReady = in.NeverReady
 	// An app that exits before its ready check passes is handled like any app that exits, so that adding
 	// a check does not change how it is restarted. Only with Erlang's defaults is this a failed start.

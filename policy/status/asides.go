@@ -70,7 +70,7 @@ func (a *App) ineligibleText() string {
 
 func (a *App) ownWords() (lines []string) {
 	if a.StatusText != "" {
-		lines = append(lines, "the app says: "+OneLine(a.StatusText))
+		lines = append(lines, OneLine(a.StatusText))
 	}
 	for _, c := range a.Candidates {
 		if c.Command != "" {

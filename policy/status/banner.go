@@ -1,18 +1,13 @@
 package status
 
 import (
-	"regexp"
-
 	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
 )
 
 // The check lists everything, for a log or a ticket. The banner of the page has little room, so it names each trouble once.
 
-// lastLines matches the output of an app in the reason for its end.
-var lastLines = regexp.MustCompile(`; last lines: .*`)
-
-// condense leaves out the output of apps. Apps that have the same trouble share the line of the first one, unless each has its own way out.
+// condense lets apps that have the same trouble share the line of the first one, unless each has its own way out.
 func condense(troubles trouble.List) (lines []string) {
 	var shown trouble.List
 	index, apps := map[string]int{}, map[int][]policy.App{}
@@ -31,7 +26,6 @@ func condense(troubles trouble.List) (lines []string) {
 		if len(apps[i]) > 1 {
 			t.Text = listOf(apps[i]) + ": " + t.Brief()
 		}
-		t.Text = lastLines.ReplaceAllString(t.Text, "")
 		lines = append(lines, t.Sentence())
 	}
 	return lines

@@ -128,7 +128,7 @@ func TestDocumentIsADeepCopyOfTheStatus(t *testing.T) {
 	}
 }
 
-// Random last lines can't be compressed, and the document must fit into one message.
+// Random errors can't be compressed, and the document must fit into one message.
 func TestStatusOfAThousandCrashingApps(t *testing.T) {
 	long := strings.Repeat("#", 400)
 	d := status.Document{Apps: []status.App{{Name: "a", Error: "a short error"}}}

@@ -17,7 +17,7 @@ type Exit struct {
 	Epoch  policy.Epoch `json:"epoch"`
 	RanMS  int64        `json:"ran_ms"`
 	Status int          `json:"status"`         // after a signal, 128 plus its number; -1: it failed without a status
-	Reason string       `json:"reason"`         // a sentence, with the last lines of the command's output
+	Reason string       `json:"reason"`         // a sentence, without the app's output
 	Cause  ExitCause    `json:"cause,omitzero"` // older nodes send no cause
 
 	FailedStart bool `json:"failed_start,omitempty"` // the instance has never run; older nodes don't tell
@@ -56,7 +56,7 @@ func (e *Exit) clean() bool {
 }
 
 // PublicReason returns a short Reason for readers without a login. It uses only the typed fields, because
-// Reason may contain a secret: the output of the app and of its checks, errors, and paths.
+// Reason may contain a secret: the error of an app in Go, or a path.
 func (e *Exit) PublicReason() string {
 	var phrases []string
 	add := func(applies bool, phrase string) {

@@ -3,6 +3,7 @@ package status
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -44,6 +45,7 @@ type Why struct {
 
 	Missing  *audit.Missing `json:"missing,omitempty"` // what History may lack, because there is no quorum
 	LastExit *Exit          `json:"last_exit,omitempty"`
+	Excerpts Excerpts       `json:"excerpts,omitempty"` // Explain leaves it empty, because it needs the right to read logs
 
 	// Forecast says what would happen if the nodes in Without went down now.
 	Without  []node.Name `json:"without,omitempty"`
@@ -152,7 +154,7 @@ func (w *Why) Text() string {
 	if w.LastExit != nil {
 		fmt.Fprintf(&b, "  %s\n", w.LastExit.Text(w.zone))
 	}
-	for _, line := range w.Condition {
+	for _, line := range slices.Concat(w.Condition, w.Excerpts.Lines()) {
 		fmt.Fprintf(&b, "  %s\n", line)
 	}
 	if w.Survives != "" {

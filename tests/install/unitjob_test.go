@@ -90,7 +90,7 @@ func TestRunsThatLogIn(t *testing.T) {
 	m.startApps(t, "script", "unit")
 	for _, app := range []string{"script", "unit"} {
 		for script, result := range map[string]string{
-			`runuser -l dba -c "echo began; sleep 777 | gzip"`:           "within its timeout (10s); last lines: ",
+			`runuser -l dba -c "echo began; sleep 777 | gzip"`:           "within its timeout (10s)",
 			`su - dba -c "nohup sleep 777 >/dev/null 2>&1 </dev/null &"`: map[string]string{"script": "left a child", "unit": "has succeeded"}[app], // systemd ends what a unit leaves
 		} {
 			m.asRoot(t, "echo '"+script+"' >/run/work")

@@ -69,10 +69,10 @@ func TestAnnounceIsAWantedState(t *testing.T) {
 	c.Write("clients", "elsewhere")
 	c.clientsGoTo("node1@lxw")
 
-	const why = "exit status 22: 401 for (hidden) in north"
+	const why = "last lines of announce: 401 for (hidden) in north"
 	c.Write("fail", "node1@lxw")
 	c.checkSays(1, why)
-	c.awaitEvent(c.client, "announce_failed", why)
+	c.awaitEvent(c.client, "announce_failed", "exit status 22")
 	c.Fails(1, []string{"announce fails"}, "rehearse", "myapp", "--yes")
 	c.crash() // the clients still come here
 	c.did("start node1")

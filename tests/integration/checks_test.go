@@ -45,16 +45,16 @@ apps:
 	}
 	shows := func(state, text string) {
 		m.Until(state+", "+text, client, func(d manager.ClusterStatus) bool {
-			return string(d.Apps[0].State) == state && d.Apps[0].StatusText == text
+			return string(d.Apps[0].State) == state && d.Apps[0].StatusText == ""
 		})
+		wait.For(t, "why says "+text, func() bool { return strings.Contains(m.Run("why", "myapp").Out, "myapp on node1@lxw says: "+text) })
 	}
 
 	notify(0, "STATUS=loading")
 	shows("starting", "loading")
 	for _, command := range [][]string{{"status"}, {"why", "myapp"}} {
-		wait.For(t, command[0]+" shows both texts", func() bool {
-			out := m.Run(command...).Out
-			return strings.Contains(out, "the app says: loading") && strings.Contains(out, "has not sent READY=1")
+		wait.For(t, command[0]+" shows the check", func() bool {
+			return strings.Contains(m.Run(command...).Out, "has not sent READY=1")
 		})
 	}
 	notify(0, "READY=1\nSTATUS=serving")
@@ -64,6 +64,9 @@ apps:
 	m.awaitEvent(client, "app_exited", "health check failed (2 of 2): exit status 1")
 	notify(1, "STATUS=again")
 	shows("starting", "again")
+	if why := m.Must("why", "myapp"); !strings.Contains(why, "last lines of its check: stuck") {
+		t.Errorf("after the restart:\n%s", why)
+	}
 
 	m.Write("check.sh", "sleep 1000 & echo $! >>checks; wait")
 	notify(1, "READY=1")
@@ -90,9 +93,10 @@ func TestStartTimeoutQuotesTheLastLines(t *testing.T) {
 apps:
   myapp: {command: [sh, -c, "echo no database; exec sleep 1000"], ready: notify, start_timeout: 500ms}`, "node1@lxw")
 	m.beginNode1()
-	wait.For(t, "the status has the last lines", func() bool {
+	wait.For(t, "why has the last lines", func() bool {
 		m.startFails() // on a busy machine, the timeout may come before the first line
-		return strings.Contains(m.Run("status").Out, "(start_timeout): not ready: the app has not sent READY=1; last lines: no database")
+		why := m.Run("why", "myapp").Out
+		return strings.Contains(why, "(start_timeout): not ready: the app has not sent READY=1") && strings.Contains(why, "last lines: no database")
 	})
 }
 

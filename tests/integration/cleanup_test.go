@@ -134,14 +134,14 @@ func TestFailoverWaitsForCleanup(t *testing.T) {
 
 func TestFailedCleanupNeedsReset(t *testing.T) {
 	t.Parallel()
-	const why = "ended with status 3: device is busy"
+	const why = "ended with status 3"
 	c := newCleaned(t, onNode1+"apps: {myapp: "+cleanedApp+"}}", "node1@lxw")
 	c.did("start myapp node1")
 	c.Write("fail", "yes")
 	c.crash()
 	c.blocked(why)
 	c.awaitEvent(c.client, "cleanup_failed", why)
-	c.Fails(1, []string{why}, "reset", "myapp")
+	c.Fails(1, []string{why, "last lines of its cleanup: device is busy"}, "reset", "myapp")
 
 	c.nodes["node1@lxw"].Terminate()
 	c.Write("fail", "")

@@ -40,12 +40,12 @@ apps:
 	before := m.Until("each app has its state", client, func(d manager.ClusterStatus) bool {
 		return d.Apps[0].State == manager.AppBackoff && d.Apps[0].Restarts >= 2 && d.Apps[2].State == manager.AppRunning
 	})
-	const crash = `crash loop: ended after .*s with status 3; last lines: no database`
+	const crash = `crash loop: ended after .*s with status 3`
 	for want, command := range map[string][]string{
 		`(?s)crasher +backoff \(next attempt in .*` + crash:                                         {"status"},
 		`(?s)daemon +stopped.*status 0: it went to the background`:                                  {"status"},
 		`(?s)nouser +failed.*no-such-user`:                                                          {"status"},
-		`(?s)next attempt at .*regent reset crasher.*exit.*` + crash:                                {"why", "crasher"},
+		`(?s)next attempt at .*regent reset crasher.*exit.*` + crash + `.*last lines: no database`:  {"why", "crasher"},
 		`ended by itself or could not start, .*\n  it consists of: .*\n.*it went to the background`: {"why", "daemon"},
 		`app_exited.*` + crash: {"events"},
 	} {

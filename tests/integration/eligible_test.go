@@ -73,7 +73,7 @@ func TestFailedCleanupBlocksAPlannedMove(t *testing.T) {
 	c.Fails(1, []string{"starts nowhere", "device is busy", "regent reset myapp"}, "takeover", "myapp", "--to", "node2@lxw", "--timeout", "1h")
 	c.nodes["node1@lxw"].Terminate()
 	c.client = c.clients["node2@lxw"]
-	c.blocked("device is busy")
+	c.blocked("ended with status 3")
 	c.boot("node1@lxw")
 	c.Until("node1 is back", c.client, func(d manager.ClusterStatus) bool { return d.Apps[0].Candidates[0].Standing == status.StandingCleanup })
 	c.Fails(1, []string{"device is busy"}, "reset", "myapp")

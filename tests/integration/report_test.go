@@ -100,11 +100,11 @@ func TestReportHasNoSecrets(t *testing.T) {
 	}
 	at := clients["node1@lxw"]
 	m.UntilAll("the nodes are up", clients, func(d manager.ClusterStatus) bool { return d.Quorum.OK && len(d.Quorum.Up) == 3 })
-	m.awaitEvent(at, "app_", "SECRET-printed")
+	m.awaitEvent(at, "app_", "with status 3")
 	m.Run("start", "oneliner", "--on", "node1@lxw")
 	m.Run("rpc", "node1@lxw", "echo", "SECRET-rpc")
-	wait.For(t, "the status has secrets", func() bool {
-		out := m.Run("status", "--json").Out
+	wait.For(t, "the logs have secrets", func() bool {
+		out := m.Run("why", "crasher").Out + m.Run("why", "myapp").Out + m.Run("why", "unfit").Out
 		return strings.Contains(out, "SECRET-printed") && strings.Contains(out, "SECRET-check") && strings.Contains(out, "SECRET-eligible")
 	})
 

@@ -32,7 +32,8 @@ type cluster interface {
 // Remote is a real cluster.
 type Remote struct {
 	*remote.Watcher
-	User string
+	User        string
+	MayReadLogs bool
 }
 
 // Run shows the screen until the person quits or ctx ends.
@@ -57,6 +58,9 @@ func Run(ctx context.Context, r Remote, o Options) error {
 func (r Remote) why(ctx context.Context, p remote.Picture, a *status.App) []string {
 	why, events := p.Explain(a), r.AppEvents(ctx, p, a.Name)
 	why.AddLastMove(events.List)
+	if r.MayReadLogs {
+		why.Excerpts = r.Excerpts(ctx, p.Document, a.ExcerptsOfWhy())
+	}
 	return strings.Split(strings.TrimSpace(why.Text()+"\n"+events.Missing), "\n")
 }
 

@@ -25,7 +25,7 @@ var (
 )
 
 // Secrets hides what may be secret in a command and its variables. A failing program often quotes its arguments,
-// and viewers can read its last line.
+// and operators may read its last line, but not the configuration.
 func Secrets(command []string, env map[string]string) *strings.Replacer {
 	var words []string
 	for i := 1; i < len(command); i++ {

@@ -29,7 +29,7 @@ func (r *Reloader) WatchEligibility(ctx context.Context, cluster string) {
 			ctx, cancel := context.WithCancel(ctx)
 			checked, stop = wanted, func() { cancel(); checks.Wait() }
 			for _, app := range wanted {
-				w, host := workload.Of(r.Runners.definition(r.Agent.Config(), *app)), workload.Host{Guard: r.Runners.Guard, Pool: r.Runners.pool}
+				w, host := workload.Of(r.Runners.definition(r.Agent.Config(), *app)), workload.Host{Guard: r.Runners.Guard, Pool: r.Runners.pool, Logs: r.Runners.Logs}
 				checks.Go(func() {
 					for ctx.Err() == nil {
 						untilNext, round := r.rechecks.begin(ctx, app.Name)

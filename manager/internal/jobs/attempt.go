@@ -101,8 +101,7 @@ func (a *attempt) judge() job.Result {
 	default:
 		return job.Result{Outcome: job.Succeeded}
 	}
-	lines := run.Result{LastLines: e.LastLines}.Text()
-	r.Reason = strings.ToValidUTF8(r.Reason[:max(0, min(len(r.Reason), reasonMax-len(lines)))], "") + lines
+	r.Reason = strings.ToValidUTF8(r.Reason[:min(len(r.Reason), reasonMax)], "")
 	return r
 }
 
@@ -119,7 +118,6 @@ func (j *instance) reportStuck() {
 	r := *cmp.Or(j.current.verdict.Load(), &job.Result{Reason: "it had to be killed"})
 	r.Outcome = job.Failed
 	r.Reason += fmt.Sprintf(", and its process %d survives SIGKILL. A disk or a mount may hang. No run starts until that process has ended", j.current.stuckPID.Load())
-	r.Reason += run.Result{LastLines: j.current.LastLines()}.Text()
 	j.timer.Stuck(policy.TimeOf(time.Now()), r)
 }
 
@@ -128,14 +126,7 @@ func (j *instance) finish(r job.Result) {
 	if r.Outcome == job.Succeeded {
 		j.log.Info(r.String(), "took", r.Ended.Sub(r.Began))
 	}
-	r.Reason = withoutLines(r.Reason)
 	j.Mark(j.start, policy.StreamEnd, r.String())
-}
-
-// withoutLines shortens a reason for the app's log, which has the last lines already.
-func withoutLines(reason string) string {
-	reason, _, _ = strings.Cut(reason, "; last lines: ")
-	return reason
 }
 
 // conclude handles the end of a try. The job stays here, unless this machine is to blame: the rules for apps then move it.
@@ -147,7 +138,7 @@ func (j *instance) conclude() {
 	r := a.judge()
 	if !unfit && !wrongData && !a.wasEnded() {
 		if pause, ok := j.timer.TryAgain(j.facts(j.order.Load()), r); ok {
-			j.Mark(j.start, policy.StreamRetry, fmt.Sprintf("this try has failed, and the next one begins in %v: %s", pause, withoutLines(r.Reason)))
+			j.Mark(j.start, policy.StreamRetry, fmt.Sprintf("this try has failed, and the next one begins in %v: %s", pause, r.Reason))
 			return
 		}
 	}

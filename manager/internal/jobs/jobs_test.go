@@ -372,14 +372,13 @@ func TestRunThatCannotBeKilledIsReportedAtOnce(t *testing.T) {
 		hangs := runnerFunc(func(run.Start) *run.Instance {
 			b.see("run")
 			return run.Launch(time.Second, func(i *run.Instance) (run.Result, error) {
-				i.SetLastLines(func() string { return "copying" })
 				i.OnKill(func(error) { i.MarkStuck(7) })
 				<-freed
 				return run.Result{Started: true}, nil
 			})
 		})
 		i := b.Start(machine.StartApp{Schedule: b.schedule}, hangs, run.Start{App: "report"}, func() bool { return true })
-		b.until("01:05", "run", "job_failed .*timeout.*process 7 survives SIGKILL.*copying")
+		b.until("01:05", "run", "job_failed .*timeout.*process 7 survives SIGKILL.*")
 		if _, err := b.Trigger(b.t.Context(), "report"); !strings.Contains(fmt.Sprint(err), "can't be killed") {
 			t.Errorf("the trigger got %v", err)
 		}

@@ -32,7 +32,7 @@ func (a *announcement) Problems() Problems {
 
 func (a *announcement) Take(h Host, i *run.Instance, s run.Start) (func() error, error) {
 	a.once.Do(func() {
-		runner := &osproc.Runner{Command: a.program(a.Announce.Command), Groups: h.Guard.Recorder(), Pool: h.Pool}
+		runner := &osproc.Runner{Command: a.program(a.Announce.Command), Groups: h.Guard.Recorder(), Pool: h.Pool, Excerpts: h.excerptsOf(a.Definition)}
 		a.announcer = &osproc.Announcer{Runner: runner, Every: a.Announce.Every}
 	})
 	end := a.announcer.Follow(i, s, func(failure string) { h.Log.Warn("the command announce has failed", "cause", failure) })

@@ -42,8 +42,8 @@ func (c checks) problemsOf(key string, check policy.Check) Problems {
 	return unusableIf(err, key, file)
 }
 
-// WatchEligibility repeats the check "eligible" until ctx ends. The Host needs only its Guard and its Pool.
+// WatchEligibility repeats the check "eligible" until ctx ends. The Host needs only its Guard, its Pool and its Logs.
 func (w Workload) WatchEligibility(ctx context.Context, h Host, s run.Start, report func(error)) {
-	r := &osproc.Runner{Command: w.def.offDisks().program(nil), Groups: h.Guard.Recorder(), Pool: h.Pool}
+	r := &osproc.Runner{Command: w.def.offDisks().program(nil), Groups: h.Guard.Recorder(), Pool: h.Pool, Excerpts: h.excerptsOf(w.def)}
 	r.Watch(ctx, w.def.Checks.Eligible, s, report)
 }

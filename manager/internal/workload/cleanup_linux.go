@@ -16,9 +16,10 @@ func canCleanUp(app Definition) error {
 
 // newCleanup returns the app's cleanup, or nil. If the previous cleanup failed, it also returns why.
 // After a reload, earlier is the cleanup that the app had before.
-func newCleanup(app Definition, earlier run.Cleanup, groupsFile string, output func(line string)) (_ run.Cleanup, failure string) {
+func newCleanup(app Definition, earlier run.Cleanup, groupsFile string, output func(line string), excerpts osproc.Excerpts) (_ run.Cleanup, failure string) {
 	c := &osproc.Cleanup{App: app.Name, Command: app.program(app.Cleanup.Command), Timeout: app.Cleanup.Timeout, GroupsFile: groupsFile, Save: disk.Replace}
-	c.Output, c.Order.InNode = output, app.InGo != nil
+	c.Output, c.Excerpts = output, excerpts
+	c.Order.InNode = app.InGo != nil
 	if app.IsOneshot() {
 		c.Unit, c.Timeout = app.Unit, app.Cleanup.Time()
 	}

@@ -6,12 +6,13 @@ import (
 	"errors"
 
 	"github.com/regent/regent/manager/run"
+	"github.com/regent/regent/manager/run/osproc"
 )
 
 func canCleanUp(Definition) error {
 	return errors.New("cleanup works only on Linux. Remove the key from the configuration of this node")
 }
 
-func newCleanup(Definition, run.Cleanup, string, func(string)) (run.Cleanup, string) {
+func newCleanup(Definition, run.Cleanup, string, func(string), osproc.Excerpts) (run.Cleanup, string) {
 	return nil, ""
 }

@@ -94,7 +94,7 @@ func (s *site) buildCleanup(earlier run.Cleanup) (_ run.Cleanup, failure error) 
 	}
 	c.disks = disks{s.def}.on(s.Host)
 	var why string
-	c.command, why = newCleanup(s.def.offDisks(), c.command, s.Guard.Groups.Path(), s.cleanupOutput)
+	c.command, why = newCleanup(s.def.offDisks(), c.command, s.Guard.Groups.Path(), s.cleanupOutput, s.excerptsOf(s.def))
 	if why != "" {
 		failure = errors.New(why)
 	}

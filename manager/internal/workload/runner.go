@@ -39,6 +39,11 @@ type Host struct {
 	cleanup run.Cleanup // Build sets it for one app; may be nil
 }
 
+// excerptsOf opens the log also for an app without a command, because its checks and its cleanup may print.
+func (h Host) excerptsOf(d Definition) osproc.Excerpts {
+	return h.Logs.Open(d.Name, d.Logs).KeepExcerpt
+}
+
 // Built is what the agent needs to run an app.
 type Built struct {
 	Runner       run.Runner
@@ -128,6 +133,7 @@ func (s *site) processRunner(c osproc.Command) *osproc.Runner {
 		r.Files = s.OtherFiles
 	}
 	output := s.Logs.Open(s.def.Name, s.def.Logs)
+	r.Excerpts = output.KeepExcerpt
 	r.Output, r.OnStart = output.Add, func(start run.Start) { output.SetEpoch(start.Epoch) }
 	s.cleanupOutput = func(line string) { output.Add(line, false) }
 	return r

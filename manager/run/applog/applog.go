@@ -49,6 +49,8 @@ type Log struct {
 	epoch  policy.Epoch
 	milli  int64  // the Unix millisecond for which prefix was formatted
 	prefix string // "TIME EPOCH "; formatting it for each line would slow down the app
+
+	excerpts map[policy.ExcerptKind]policy.Line
 }
 
 // Open returns the log of an app. It does not touch the disk. A second call for an app returns the same log.
@@ -65,6 +67,7 @@ func (all *Logs) Open(app policy.App, keep config.Logs) *Log {
 		}
 	}
 	l := &Log{files: files{filepath.Join(all.Dir, string(app)), keep}, reading: make(chan struct{}, 1), mu: &all.adding}
+	l.excerpts = map[policy.ExcerptKind]policy.Line{}
 	l.toFiles = newQueue("files", &all.filePace, l.files.write)
 	l.toPrint = newQueue("node_log", &all.printPace, func(text []byte) (int, error) {
 		for _, line := range all.parse(app, text, time.Time{}) {
@@ -157,13 +160,16 @@ func (all *Logs) parse(app policy.App, text []byte, since time.Time) []policy.Li
 
 var errDiskHangs = errors.New("the disk with the log files does not answer")
 
-// Read returns one page of an app's log. The page is empty if the app has no command on this node.
+// Read returns one page of an app's log. The page is empty if this node does not have the app.
 func (all *Logs) Read(ctx context.Context, app policy.App, q policy.LogQuery) (policy.LogPage, error) {
 	all.opening.Lock()
 	l := all.apps[app]
 	all.opening.Unlock()
 	if l == nil {
 		return policy.LogPage{Lines: []policy.Line{}}, nil
+	}
+	if q.Excerpts {
+		return all.excerptsOf(app, l), nil
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, diskMax, errDiskHangs)
 	defer cancel()

@@ -34,14 +34,24 @@ func watchHealth(ctx context.Context, c policy.Checks, probe run.Probe) string {
 	for err := range run.Attempts(ctx, c.Health, probe) {
 		next, hangs := c.CountHealth(health, err, time.Since(began))
 		problem := fmt.Sprintf("%.200s", status.OneLine(next.Problem))
+		warning := problem
+		if failed, ok := errors.AsType[failedCheck](err); ok {
+			warning += ": " + status.OneLine(failed.output)
+		}
 		if next.Problem != health.Problem && (next.Failures > 0 || errors.Is(err, policy.ErrNotChecked)) {
-			async.Offer(warnings, problem)
+			async.Offer(warnings, warning)
 		}
 		if health = next; hangs {
 			return problem
 		}
 	}
 	return ""
+}
+
+// failedCheck keeps the output apart, because the error goes into the record, which every role can read.
+type failedCheck struct {
+	error
+	output string
 }
 
 // execCheck is a check that is a command. Only the warden's loop starts, kills and reaps its processes.
@@ -80,7 +90,7 @@ func (e *execCheck) probe(ctx context.Context) error {
 	}
 	_ = output.SetReadDeadline(time.Now().Add(time.Second)) // a daemon may keep the pipe open
 	if text := <-head; err != nil && text != "" {
-		return fmt.Errorf("%w: %s", err, text)
+		return failedCheck{err, text}
 	}
 	return err
 }

@@ -16,7 +16,7 @@ import (
 
 // Announcer runs the command of the key "announce" for one app, like a check that is a command.
 type Announcer struct {
-	Runner *Runner // needs only its Command, its Groups and its Pool
+	Runner *Runner // needs only its Command, its Groups, its Pool and its Excerpts
 	Every  time.Duration
 
 	busy    chan struct{} // see execChecks.busy. All instances share it, so the command never runs twice here
@@ -100,7 +100,7 @@ func (a *Announcer) runOnce(instance, awake context.Context, s run.Start) error 
 	if err == nil && ctx.Err() == nil {
 		secrets := announce.Secrets(c.Args, c.Env)
 		commands := &execChecks{
-			runner: a.Runner, instance: ctx, start: s, recordAs: "regent@check", id: id, busy: a.busy,
+			runner: a.Runner, instance: ctx, start: s, recordAs: "regent@check", kind: policy.ExcerptAnnounce, id: id, busy: a.busy,
 			quote: func(c *child) string { return c.lastLine(secrets) },
 		}
 		err = commands.probe(ctx, c.Args)

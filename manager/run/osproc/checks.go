@@ -21,6 +21,9 @@ import (
 // when no process of a check is left.
 func (r *Runner) startChecks(i *run.Instance, s run.Start, login NATS, id identity, call *execCall) (end func(), err error) {
 	checks, socket := r.Command.Checks, newNotifySocket(&r.closingSockets)
+	socket.excerpts = r.Excerpts
+	r.Excerpts.keep(policy.ExcerptCheck, "") // those of the last instance
+	r.Excerpts.keep(policy.ExcerptStatus, "")
 	if checks.Ready.Notify || checks.Health.Notify {
 		if err := socket.awaitOpen(i.Ending(), func() error { return socket.open(r.Files, id, i) }); err != nil {
 			return nil, fmt.Errorf("create NOTIFY_SOCKET, a Unix datagram socket: %w", err)
@@ -30,7 +33,7 @@ func (r *Runner) startChecks(i *run.Instance, s run.Start, login NATS, id identi
 	if checks.Health.Notify {
 		call.setenv("WATCHDOG_USEC", fmt.Sprint(checks.Health.Interval.Microseconds()))
 	}
-	commands := &execChecks{runner: r, instance: i.Ending(), start: s, recordAs: s.App, login: login, id: id, busy: make(chan struct{}, 1)}
+	commands := &execChecks{runner: r, instance: i.Ending(), start: s, recordAs: s.App, kind: policy.ExcerptCheck, login: login, id: id, busy: make(chan struct{}, 1)}
 	probe := func(c policy.Check, message string) run.Probe {
 		if c.Notify {
 			return socket.expect(message)
@@ -49,7 +52,8 @@ func (r *Runner) startChecks(i *run.Instance, s run.Start, login NATS, id identi
 // no app's name, so that a check on a hung mount holds up no cleanup.
 func (r *Runner) Watch(ctx context.Context, c policy.Check, s run.Start, report func(error)) {
 	id, noUser := unlessEnded(ctx, r.Command.User.lookup)
-	commands := &execChecks{runner: r, instance: ctx, start: s, recordAs: "regent@check", id: id, busy: make(chan struct{}, 1)}
+	commands := &execChecks{runner: r, instance: ctx, start: s, recordAs: "regent@check", kind: policy.ExcerptEligible, id: id, busy: make(chan struct{}, 1)}
+	r.Excerpts.keep(policy.ExcerptEligible, "") // the check may have changed
 	probe := commands.probeOf(c)
 	if len(c.Exec) > 0 && noUser != nil {
 		probe = func(context.Context) error { return noUser }
@@ -83,7 +87,8 @@ type execChecks struct {
 	recordAs policy.App
 	login    NATS
 	id       identity
-	quote    func(*child) string // what an error has of the output; nil: the beginning of each stream
+	kind     policy.ExcerptKind  // of the output
+	quote    func(*child) string // what the excerpt has of the output; nil: the last lines
 
 	busy    chan struct{} // holds a value until the last check's processes are gone
 	last    atomic.Pointer[child]
@@ -96,13 +101,25 @@ func (e *execChecks) probe(ctx context.Context, args []string) error {
 	untilKill, kill := context.WithCancel(context.Background())
 	defer kill()
 	result := make(chan error, 1)
+	var output string // valid when there is a result
 	if async.Send(ctx, e.busy, struct{}{}) {
-		go func() { result <- e.runOnce(untilKill, args); <-e.busy }()
+		go func() {
+			var err error
+			output, err = e.runOnce(untilKill, args)
+			result <- err
+			<-e.busy
+		}()
 	}
 	select {
 	case err := <-result:
+		if ctx.Err() == nil { // the end of the instance must not remove what explains that end
+			e.runner.Excerpts.keep(e.kind, output)
+		}
 		return err
 	case <-ctx.Done():
+		if ctx.Err() == context.DeadlineExceeded {
+			e.runner.Excerpts.keep(e.kind, "")
+		}
 		if !e.running.Load() {
 			return fmt.Errorf("%w within its timeout", policy.ErrNotChecked)
 		}
@@ -119,7 +136,8 @@ func (e *execChecks) awaitLast(i *run.Instance) {
 	e.busy <- struct{}{}
 }
 
-func (e *execChecks) runOnce(ctx context.Context, args []string) error {
+// runOnce returns the last lines only of a command that has failed.
+func (e *execChecks) runOnce(ctx context.Context, args []string) (output string, _ error) {
 	r := e.runner
 	e.running.Store(true) // the program may be on a disk that hangs
 	call, err := unlessEnded(e.instance, func() (execCall, error) {
@@ -127,18 +145,17 @@ func (e *execChecks) runOnce(ctx context.Context, args []string) error {
 	})
 	e.running.Store(false)
 	if err != nil {
-		return err
+		return "", err
 	}
 	c, err := r.Pool.newChild(call)
 	if err != nil {
-		return fmt.Errorf("%w: %w", policy.ErrNotChecked, err)
+		return "", fmt.Errorf("%w: %w", policy.ErrNotChecked, err)
 	}
 	c.group.App, c.group.Local = e.recordAs, e.start.Session == ""
 	e.last.Store(c)
 	// Kill the cgroup too: a process outside the group could use ptrace to keep the check and the app from ending.
 	defer context.AfterFunc(ctx, func() { c.kill(); c.group.Cgroup.Kill() })()
-	heads := make(chan string, 2)
-	drain := c.readOutput(func(stream io.Reader, _ bool) { heads <- readHead(stream) })
+	drain := c.readOutput(func(stream io.Reader, _ bool) { discardSlowly(stream) })
 	c.limiter = samehost.NewLimiter(r.Limits.Limits, r.Limits.NodeRun, c.group.Cgroup)
 	defer c.limiter.Remove()
 	if err = r.record(e.instance, c); err == nil {
@@ -159,30 +176,22 @@ func (e *execChecks) runOnce(ctx context.Context, args []string) error {
 	r.Groups.Remove(c.group)
 	drain()
 	if err != nil || state.Success() {
-		return err
+		return "", err
 	}
 	if e.quote != nil {
-		return errors.New(strings.TrimSuffix(exit.Reason+": "+e.quote(c), ": "))
+		return e.quote(c), errors.New(exit.Reason)
 	}
-	parts := []string{exit.Reason}
-	for range len(heads) {
-		if head := <-heads; head != "" {
-			parts = append(parts, head)
-		}
-	}
-	return errors.New(strings.Join(parts, ": "))
+	return c.lastLines(), errors.New(exit.Reason)
 }
 
-// readHead returns the beginning of a stream. It drops the rest, with pauses: a check that prints
-// endlessly must not use up the node's CPU.
-func readHead(stream io.Reader) string {
-	head, err := io.ReadAll(io.LimitReader(stream, 200))
-	for err == nil {
-		if _, err = io.CopyN(io.Discard, stream, 1<<20); err == nil {
-			time.Sleep(floodPause)
+// discardSlowly reads a stream with pauses: a check that prints endlessly must not use up the node's CPU.
+func discardSlowly(stream io.Reader) {
+	for {
+		if _, err := io.CopyN(io.Discard, stream, 1<<20); err != nil {
+			return
 		}
+		time.Sleep(floodPause)
 	}
-	return strings.TrimSpace(string(head))
 }
 
 const floodPause = 5 * time.Millisecond

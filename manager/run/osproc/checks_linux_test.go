@@ -23,7 +23,7 @@ func shellCheck(script string, timeout time.Duration) policy.Check {
 
 func awaitCondition(t *testing.T, i *run.Instance, text string) (c policy.Condition) {
 	t.Helper()
-	for limit := time.After(time.Minute); !strings.Contains(c.Check+c.StatusText, text); {
+	for limit := time.After(time.Minute); !strings.Contains(c.Check, text); {
 		select {
 		case c = <-i.Conditions():
 		case <-limit:
@@ -35,13 +35,16 @@ func awaitCondition(t *testing.T, i *run.Instance, text string) (c policy.Condit
 
 func TestExecCheckUsesTheAppsEnvDirAndUser(t *testing.T) {
 	t.Parallel()
-	r, want := newRig("sleep", "1000"), "not ready: exit status 3: a blue /usr"
+	r, want := newRig("sleep", "1000"), "a blue /usr"
 	r.Command.Env, r.Command.Dir = map[string]string{"COLOR": "blue"}, "/usr"
 	if os.Geteuid() == 0 {
 		r.Command.User.Name, want = "nobody", want+" nobody"
 	}
 	r.Command.Checks.Ready = shellCheck("echo $REGENT_APP $COLOR $(pwd) $(id -un 2>&1); exit 3", time.Minute)
-	awaitCondition(t, r.run(t), want)
+	if c := awaitCondition(t, r.run(t), "exit status 3"); c.Check != "not ready: exit status 3" {
+		t.Errorf("the condition is %q", c.Check)
+	}
+	r.awaitExcerpt(t, policy.ExcerptCheck, want)
 }
 
 // This test relies on TestMain to detect leaked processes.
@@ -97,8 +100,8 @@ func TestNotifySocket(t *testing.T) {
 	for _, message := range []string{"", "\x00\xff", "X=1\nSTATUS=a\x1b\u009b\xffb" + strings.Repeat("c", 50_000)} {
 		_, _ = conn.Write([]byte(message))
 	}
-	if c := awaitCondition(t, i, "a bc"); len(c.StatusText) > 210 {
-		t.Errorf("a status of %d bytes", len(c.StatusText))
+	if text := r.awaitExcerpt(t, policy.ExcerptStatus, "a ?bc"); len(text) > 210 {
+		t.Errorf("a status of %d bytes", len(text))
 	}
 	_, _ = conn.Write([]byte("WATCHDOG=1")) // from now on, a missed message is a failed health check
 	if e := i.Result(); e.Normal || !strings.Contains(e.Reason, "has not sent WATCHDOG=1") {

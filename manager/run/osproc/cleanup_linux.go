@@ -16,7 +16,6 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
-	"unicode"
 
 	"golang.org/x/sys/unix"
 
@@ -36,7 +35,8 @@ type Cleanup struct {
 	Timeout    time.Duration
 	Order      samehost.CleanupOrder
 	GroupsFile string
-	Output     func(line string)                    // gets what the command has printed
+	Output     func(line string) // gets what the command has printed
+	Excerpts   Excerpts
 	Save       func(path string, data []byte) error // replaces a file, and syncs it
 
 	replaces *Cleanup                              // the app's first Cleanup, whose remaining fields are used; nil: this is the first
@@ -109,7 +109,14 @@ func (c *Cleanup) file() samehost.CleanupFile { return samehost.CleanupOf(c.Grou
 
 // Failure returns why the app's last cleanup on this node has failed or can't run yet, or nil.
 func (c *Cleanup) Failure() error {
-	return cmp.Or(samehost.FinishEarlierCleanup(c.GroupsFile, c.App, &c.first().earlier), c.file().Failure())
+	return c.keepOutput(cmp.Or(samehost.FinishEarlierCleanup(c.GroupsFile, c.App, &c.first().earlier), c.file().Failure()))
+}
+
+// keepOutput makes an excerpt of a cleanup's result, and returns that result.
+func (c *Cleanup) keepOutput(result error) error {
+	failure, _ := errors.AsType[samehost.CleanupError](result) // other results have no output
+	c.Excerpts.keep(policy.ExcerptCleanup, failure.LastLines)
+	return result
 }
 
 func (c *Cleanup) save(s run.Start) error {
@@ -181,7 +188,7 @@ func (c *Cleanup) run(s run.Start, options samehost.CleanupOptions) error {
 			return err
 		}
 	}
-	return c.file().Run(options)
+	return c.keepOutput(c.file().Run(options))
 }
 
 // Retry implements run.Cleanup. It uses the current configuration, because the operator may have fixed
@@ -204,7 +211,7 @@ func (c *Cleanup) Retry() error {
 	if err := c.save(job.Start); err != nil {
 		return err
 	}
-	return c.file().Run(samehost.CleanupOptions{Output: c.Output})
+	return c.keepOutput(c.file().Run(samehost.CleanupOptions{Output: c.Output}))
 }
 
 // cleanupMain is the main function of the process regent-cleanup.
@@ -237,10 +244,7 @@ func cleanupMain() {
 	syscall.Exit(0)      // with the race detector, os.Exit pauses for a second
 }
 
-const (
-	cleanupOutputMax = 64 << 10 // bytes of a cleanup's output that are read
-	cleanupQuoteMax  = 120      // characters from the end of that output that the error quotes
-)
+const cleanupOutputMax = 64 << 10 // bytes of a cleanup's output that are read
 
 func (j *cleanupJob) run() error {
 	timedOut := fmt.Errorf("timed out after %v (cleanup.timeout)", j.Timeout)
@@ -265,9 +269,9 @@ func (j *cleanupJob) run() error {
 		}
 		output := strings.ReplaceAll(f.Output[:min(len(f.Output), lineMax)], samehost.CleanupResultMark, "")
 		_ = unix.Send(samehost.SocketFD, []byte(output), unix.MSG_DONTWAIT) // the parent may be dead
-		words := strings.FieldsFunc(f.Output, func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) })
-		if text := []rune(strings.Join(words, " ")); err != nil && len(text) > 0 {
-			err = fmt.Errorf("%w: %s", err, string(text[max(len(text)-cleanupQuoteMax, 0):]))
+		if err != nil {
+			end := tail{end: []byte(f.Output)}
+			err = samehost.CleanupError{Err: err, LastLines: strings.Join(end.lines(lastLinesBytes), " | ")}
 		}
 		result <- cmp.Or(unitErr, err)
 	}()

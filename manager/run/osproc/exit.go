@@ -59,8 +59,7 @@ func (c *child) leftProcesses() bool {
 	return c.groupAlive()
 }
 
-// Limits for quoting an app's last output lines. The exit reason and these lines must fit into one text
-// field of a heartbeat.
+// Limits for an excerpt of the output, which people see as one line.
 const (
 	tailBytes      = 4 << 10
 	lastLinesMax   = 5 // lines per stream
@@ -86,16 +85,22 @@ func (t *tail) of(pipe *os.File) io.Reader { return io.TeeReader(&pipeReader{pip
 
 var escapeCode = regexp.MustCompile(`\x1b\[[0-9;]*[A-Za-z]`)
 
+// plainLine makes a line short, and safe to print.
+func plainLine(line string) string {
+	line = strings.ToValidUTF8(escapeCode.ReplaceAllString(line, ""), "?")
+	line = strings.Join(strings.FieldsFunc(line, func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) }), " ")
+	if len(line) > lastLineBytes {
+		line = strings.ToValidUTF8(line[:lastLineBytes], "") + "…"
+	}
+	return line
+}
+
 // lines returns as many last lines as fit into the given number of bytes. They are safe to print.
 func (t *tail) lines(room int) (lines []string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	text := strings.ToValidUTF8(escapeCode.ReplaceAllString(string(t.end), ""), "?")
-	for _, line := range slices.Backward(strings.Split(text, "\n")) {
-		line = strings.Join(strings.FieldsFunc(line, func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) }), " ")
-		if len(line) > lastLineBytes {
-			line = strings.ToValidUTF8(line[:lastLineBytes], "") + "…"
-		}
+	for _, line := range slices.Backward(strings.Split(string(t.end), "\n")) {
+		line = plainLine(line)
 		if room -= len(line); line != "" && room >= 0 && len(lines) < lastLinesMax {
 			lines = slices.Insert(lines, 0, line)
 		}

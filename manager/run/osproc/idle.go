@@ -14,6 +14,7 @@ func (idle Idle) Start(s run.Start) *run.Instance {
 		r.OnStart(s)
 	}
 	return run.Launch(r.Command.StopTimeout, func(i *run.Instance) (run.Result, error) {
+		defer r.Excerpts.keepExit(i, s, run.Result{})
 		id, err := unlessEnded(i.Ending(), r.Command.User.lookup)
 		if err != nil {
 			return run.Result{}, err

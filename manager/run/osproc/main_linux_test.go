@@ -18,6 +18,7 @@ import (
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/manager/run/spool"
+	"github.com/regent/regent/policy"
 )
 
 // mark is an environment variable of every process that a test starts. TestMain uses it to find leaked
@@ -144,6 +145,19 @@ type rig struct {
 	Runner
 	groups fakeGroups
 	output printed
+
+	excerpts sync.Map // by kind
+}
+
+// awaitExcerpt returns the first excerpt of a kind that has this text.
+func (r *rig) awaitExcerpt(t *testing.T, kind policy.ExcerptKind, text string) (got string) {
+	t.Helper()
+	wait.Seeing(t, "the excerpt has "+text, func() (string, bool) {
+		kept, _ := r.excerpts.Load(kind)
+		got, _ = kept.(string)
+		return got, strings.Contains(got, text)
+	})
+	return got
 }
 
 // printed is what the script has printed so far.
@@ -181,6 +195,7 @@ func newRig(args ...string) *rig {
 	r := &rig{}
 	r.Command.Args, r.Command.StopTimeout = args, time.Minute
 	r.Groups, r.Output = &r.groups, r.output.add
+	r.Excerpts = func(kind policy.ExcerptKind, text string) { r.excerpts.Store(kind, text) }
 	r.Pool = NewPool(0, "", noCgroup)
 	return r
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/private"
 	"github.com/regent/regent/manager/run/samehost"
+	"github.com/regent/regent/policy"
 )
 
 const (
@@ -31,7 +32,8 @@ type notifySocket struct {
 	dir      string
 	conn     *net.UnixConn
 	received map[string]chan struct{} // one channel per message; holds a value until a check has seen the message
-	closing  *atomic.Int32            // counts the app's sockets that are not closed yet, although their instance has ended
+	excerpts Excerpts
+	closing  *atomic.Int32 // counts the app's sockets that are not closed yet, although their instance has ended
 }
 
 // unclosedSocketsMax limits the sockets of one app that can't be closed. Each costs the node a thread.
@@ -108,7 +110,7 @@ func (n *notifySocket) read(i *run.Instance) {
 		}
 		for line := range strings.SplitSeq(string(buffer[:size]), "\n") {
 			if text, ok := strings.CutPrefix(line, "STATUS="); ok {
-				i.ShowStatus(text)
+				n.excerpts.keep(policy.ExcerptStatus, plainLine(text))
 			} else if text, ok := strings.CutPrefix(line, "EXTEND_TIMEOUT_USEC="); ok {
 				const year = 365 * 24 * 3600 * 1e6
 				usec, _ := strconv.ParseUint(text, 10, 64)

@@ -50,7 +50,8 @@ type Runner struct {
 	NATS func(ctx context.Context, s run.Start, dir string) (NATS, error)
 	// Output is called for each line that the command prints, one call at a time per stream. It
 	// must not block, because the command would then block too. nil drops the output.
-	Output func(line string, stderr bool)
+	Output   func(line string, stderr bool)
+	Excerpts Excerpts
 	// OnStart is called for each instance before Output gets its first line. It may be nil.
 	OnStart func(run.Start)
 
@@ -85,7 +86,11 @@ func (r *Runner) Start(s run.Start) *run.Instance {
 	if r.OnStart != nil {
 		r.OnStart(s)
 	}
-	return run.Launch(r.Command.StopTimeout, func(i *run.Instance) (run.Result, error) { return r.runToEnd(i, s) })
+	return run.Launch(r.Command.StopTimeout, func(i *run.Instance) (run.Result, error) {
+		exit, err := r.runToEnd(i, s)
+		r.Excerpts.keepExit(i, s, exit)
+		return exit, err
+	})
 }
 
 func (r *Runner) runToEnd(i *run.Instance, s run.Start) (run.Result, error) {
@@ -144,13 +149,9 @@ func (r *Runner) supervise(i *run.Instance, s run.Start, c *child, call execCall
 	go c.reportIfStuck(i)
 	i.OnKill(func(error) { c.kill() })
 	drain := c.readOutput(r.copyLines)
-	i.SetLastLines(c.lastLines)
 	defer func() {
 		drain()
-		cause := context.Cause(i.Ending())
-		// Before the start is complete, a kill may mean that the start took too long.
-		ordered := errors.Is(cause, run.ErrStopped) || errors.Is(cause, run.ErrFenced) && async.Closed(i.Started())
-		if !ordered || !s.Due.IsZero() {
+		if needsLastLines(i, s) {
 			exit.LastLines = c.lastLines()
 		}
 	}()

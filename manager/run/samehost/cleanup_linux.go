@@ -92,8 +92,21 @@ func (f CleanupFile) Failure() error {
 		return nil
 	}
 	_, why, _ := strings.Cut(readText(string(f.Failed())), "\n")
-	return errors.New(cmp.Or(why, "the reason could not be saved"))
+	why, lastLines, _ := strings.Cut(why, lastLinesMark)
+	return CleanupError{Err: errors.New(cmp.Or(why, "the reason could not be saved")), LastLines: lastLines}
 }
+
+// CleanupError is the failure of a cleanup's command. Its text lacks the output, which may have secrets.
+type CleanupError struct {
+	Err       error
+	LastLines string // on one line
+}
+
+func (e CleanupError) Error() string { return e.Err.Error() }
+func (e CleanupError) Unwrap() error { return e.Err }
+
+// lastLinesMark follows the reason in the file of a failed cleanup. The node may have been dead when the command ran.
+const lastLinesMark = "\nlast lines: "
 
 // Finish records the result. It syncs nothing: after a power failure the cleanup may run again.
 func (f CleanupFile) Finish(failure error) error {
@@ -102,7 +115,11 @@ func (f CleanupFile) Finish(failure error) error {
 		return os.Remove(string(f))
 	}
 	if file, err := os.OpenFile(string(f), os.O_WRONLY|os.O_APPEND, 0); err == nil {
-		_, _ = fmt.Fprintf(file, "\n%v", failure) // may fail on a full disk; the rename alone marks the failure
+		text := "\n" + failure.Error()
+		if e, ok := errors.AsType[CleanupError](failure); ok && e.LastLines != "" {
+			text += lastLinesMark + e.LastLines
+		}
+		_, _ = file.WriteString(text) // may fail on a full disk; the rename alone marks the failure
 		_ = file.Close()
 	}
 	return os.Rename(string(f), string(f.Failed()))
@@ -329,7 +346,7 @@ func runCleanups(groupsFile string, files []CleanupFile, log *slog.Logger, await
 		var lines []string // one entry in the log is enough
 		err := f.Run(CleanupOptions{Output: func(line string) { lines = append(lines, line) }})
 		if err != nil {
-			log.Error("the cleanup has failed", "app", string(f.app()), "err", err)
+			log.Error("the cleanup has failed", "app", string(f.app()), "err", err, "output", strings.Join(lines, "\n"))
 		} else {
 			log.Info("the cleanup is done", "app", string(f.app()), "output", strings.Join(lines, "\n"))
 		}

@@ -5,6 +5,7 @@ package config
 import (
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -98,12 +99,19 @@ func callsInScript(script string) (calls []call) {
 			command = nil
 			continue
 		}
-		if !strings.Contains(token, "'") { // as in id="$(docker run x)"
-			for _, inner := range substitution.FindAllString(token, -1) {
-				calls = append(calls, callsInScript(inner)...)
-			}
-		}
+		calls = append(calls, startsInQuotes(token)...)
 		command = append(command, quoting.ReplaceAllString(token, "$1$2$3"))
 	}
 	return calls
+}
+
+// startsInQuotes finds a start as in id="$(docker run -d x)". Other calls in such a word only fetch a value.
+func startsInQuotes(word string) (calls []call) {
+	if strings.Contains(word, "'") {
+		return nil
+	}
+	for _, inner := range substitution.FindAllString(word, -1) {
+		calls = append(calls, callsInScript(inner)...)
+	}
+	return slices.DeleteFunc(calls, func(c call) bool { return !c.hasVerb("run", "start") })
 }

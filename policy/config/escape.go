@@ -53,13 +53,13 @@ func (e Escape) Hint() string {
 func FindEscape(command []string) Escape { return firstEscape(callsOf(command)) }
 
 // FindEscapeInUnit takes the commands of a unit's ExecStart, and those of ExecStartPre. The latter often prepare the start with
-// such a program. They count only if ExecStart uses the same one, as in "docker start" before "docker wait".
+// such a program. They count only if ExecStart then follows their work, as "docker wait" does after "docker start".
 //
 // barsStart says that a node does not even start such a unit. The other units may run today, so only "regent apply" refuses them.
 func FindEscapeInUnit(main, helpers [][]string) (e Escape, barsStart bool) {
 	calls := slices.Concat(convert(main, callsOf)...)
 	for _, c := range slices.Concat(convert(helpers, callsOf)...) {
-		if slices.ContainsFunc(calls, func(other call) bool { return other.program() == c.program() }) {
+		if slices.ContainsFunc(calls, func(other call) bool { return other.program() == c.program() && other.hasVerb("wait", "logs") }) {
 			calls = append(calls, c)
 		}
 	}
@@ -72,7 +72,13 @@ var rarePrograms = regexp.MustCompile(`^(` + rareWrappers + `|run0|autossh|invok
 
 // isRare reports whether a node of version 0.6.0 has started a unit with this call, whatever followed it.
 func (c call) isRare() bool {
-	return rarePrograms.MatchString(c.program()) || c.program() == "runuser" && scriptOfLogin(c) != ""
+	switch c.program() {
+	case "runuser":
+		return scriptOfLogin(c) != ""
+	case "podman":
+		return c.hasVerb("wait", "logs", "attach", "unpause")
+	}
+	return rarePrograms.MatchString(c.program())
 }
 
 func firstEscape(calls []call) Escape {

@@ -51,7 +51,7 @@ func TestFindEscape(t *testing.T) {
 			}
 			for _, script := range []string{
 				"%s", "exec %s", "cd /x&&%s", "a || %s >log 2>&1", "A='b c' %s &\nwait", "if true; then %s; fi", "while :; do (%s); done", "id=$(%s); sleep 9",
-				"id=`%s`", "# it's a comment\n%s", `sh -c 'cd "/x y"; %s'`, "2>&1 > log %s", "exec \\\n  %s", "{ %s; }", `id="$(%s)"`,
+				"id=`%s`", "# it's a comment\n%s", `sh -c 'cd "/x y"; %s'`, "2>&1 > log %s", "exec \\\n  %s", "{ %s; }",
 			} {
 				forms = append(forms, []string{"sh", "-c", fmt.Sprintf(script, line)})
 			}
@@ -65,6 +65,7 @@ func TestFindEscape(t *testing.T) {
 	for script, want := range map[string]Escape{
 		`echo "a; docker run x"`: "", "echo 'sudo'; bot # ; ssh host": "", "command -v docker && bot": "", `echo "unclosed`: "", `'`: "", "": "",
 		"podman rm -f x; exec podman run --cgroups=split x": "", `"/usr/bin/docker" run x`: "docker", `\docker run x`: "docker",
+		`id="$(docker run -d x)"; docker wait "$id"`: "docker", `exec bot --peer "$(ssh host hostname)"`: "",
 		"podman run --cgroups=split a; podman run b": "podman", "systemctl is-active x || systemctl start x": "systemctl",
 	} {
 		if got := FindEscape([]string{"sh", "-c", script}); got != want {
@@ -84,9 +85,12 @@ func TestFindEscapeInUnit(t *testing.T) {
 		{"docker logs -f x", "docker pull x", "", false},
 		{"./bot", "docker run --rm migrate", "", false},
 		{"podman run --cgroups=split x", "podman rm -f x", "", false},
+		{"podman run --cgroups=split x", "podman run --rm migrate", "", false},
+		{"ssh -N -R 1:a:2 host", "ssh host fuser -k 1/tcp", "", false},
 		{"/etc/init.d/bot start", "", "", false},
 		{"sudo -u bob ./bot", "", "", false},
-		{"lxc start x", "", "lxc", false}, // version 0.6.0 has started these two
+		{"lxc start x", "", "lxc", false}, // version 0.6.0 has started these
+		{"podman wait x", "podman start x", "podman", false},
 		{"chpst -u bob docker run x", "", "docker", false},
 	} {
 		got, barsStart := FindEscapeInUnit([][]string{strings.Fields(c.main)}, [][]string{strings.Fields(c.before)})

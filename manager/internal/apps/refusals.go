@@ -44,6 +44,7 @@ func (r *Reloader) refusals(files *config.Config) (all []config.Refusal) {
 func (r *Reloader) surveyRefusals(s *config.Survey, files *config.Config) {
 	for _, refusal := range r.refusals(files) {
 		cause, _, _ := strings.Cut(strings.TrimPrefix(refusal.Message, "app "+string(refusal.App)+": "), ". ")
-		s.Refuse(refusal.App, cause+". "+refusal.Hint)
+		wayOut := strings.ReplaceAll(refusal.Hint, ". ", "; ") // the command prints only one hint for all causes
+		s.Refuse(refusal.App, cause+" ("+wayOut+"). fix the files, and run the command again")
 	}
 }

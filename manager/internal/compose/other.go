@@ -16,7 +16,7 @@ func (App) hasProcesses() bool { return false }
 
 func (App) Keep(context.Context, Keeper) {}
 
-func (StandIn) Run([]string, func(int, string)) {}
+func (StandIn) Run([]string, func(int, string), func(string)) {}
 
 func Interruption(string) string { return "" }
 

@@ -35,8 +35,9 @@ type instance struct {
 }
 
 // Run makes this process the stand-in of the project, and never returns. It makes new containers behind the gate, starts
-// them with Input.Start, and calls started() with the reason why that has failed, if it has. SIGTERM stops the containers.
-func (in StandIn) Run(env []string, started func(pid int, failure string)) {
+// them with Input.Start, and calls started() with the reason why that has failed, if it has. It calls ended() after a later failure.
+// SIGTERM stops the containers.
+func (in StandIn) Run(env []string, started func(pid int, failure string), ended func(why string)) {
 	ctx := systemd.BecomeStandIn()
 	r := &instance{App: NewApp(in.Name, in.File, in.VolumeDir, env)}
 	if err := r.create(ctx, Keeper{StopTimeout: in.StopTimeout, OwnTime: in.OwnTime, Log: slog.Default(), Remark: func(status.RemarkKind, string) {}}); err != nil {
@@ -67,7 +68,7 @@ func (in StandIn) Run(env []string, started func(pid int, failure string)) {
 	if endLogs(); !hasStarted {
 		started(0, err.Error())
 	} else if end.failed && code != exitGrace {
-		fmt.Fprintln(os.Stderr, err)
+		ended(err.Error())
 	}
 	runtime.KeepAlive(r)
 	os.Exit(code)

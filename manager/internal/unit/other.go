@@ -15,7 +15,7 @@ func Check(string, Kind, time.Duration) error { return systemd.CheckMachine() }
 
 func (Keeper) Keep(context.Context) {}
 
-func (StandIn) Run([]string, func(int, string)) {}
+func (StandIn) Run([]string, func(int, string), func(string)) {}
 
 func MountWarning(context.Context, string, time.Duration) (string, error) {
 	return "", systemd.CheckMachine()

@@ -19,8 +19,8 @@ import (
 )
 
 // Run makes this process the stand-in of the unit, and never returns. It calls started() with the unit's main process, or
-// with the reason why the start has failed. SIGTERM stops the unit.
-func (in StandIn) Run(env []string, started func(pid int, failure string)) {
+// with the reason why the start has failed. It calls ended() if the started unit ends badly, or by itself. SIGTERM stops the unit.
+func (in StandIn) Run(env []string, started func(pid int, failure string), ended func(why string)) {
 	ctx := systemd.BecomeStandIn()
 	in.Kind = cmp.Or(in.Kind, Daemon)
 	name, kind := in.Name, in.Kind
@@ -53,9 +53,9 @@ func (in StandIn) Run(env []string, started func(pid int, failure string)) {
 	if _ = lock.Close(); !hasStarted {
 		started(0, cmp.Or(end.err, ctx.Err()).Error())
 	} else if end.hasFinished() {
-		fmt.Fprintln(os.Stderr, name, "has stopped without an error")
+		ended(name + " has stopped without an error")
 	} else if end.err != nil {
-		fmt.Fprintln(os.Stderr, end.err)
+		ended(end.err.Error())
 	}
 	os.Exit(end.exitCode())
 }

@@ -118,7 +118,7 @@ func (programBody) stopError(*os.ProcessState) error { return nil }
 // standIn is the struct of settings that makes an exec helper the stand-in of a unit or a project. The helper calls Run, which
 // never returns.
 type standIn interface {
-	Run(env []string, started func(mainPID int, failure string))
+	Run(env []string, started func(mainPID int, failure string), ended func(why string))
 }
 
 func init() {

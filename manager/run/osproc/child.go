@@ -34,6 +34,7 @@ type child struct {
 	reap           func() *os.ProcessState // waits for the leader and removes its zombie, once
 
 	outTail, errTail tail
+	verdict          <-chan string // why a stand-in has ended; nil for a command
 
 	mu   sync.Mutex
 	gone bool // the group's number may belong to somebody else

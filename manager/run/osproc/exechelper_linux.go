@@ -1,6 +1,7 @@
 package osproc
 
 import (
+	"bufio"
 	"encoding/gob"
 	"errors"
 	"fmt"
@@ -106,9 +107,12 @@ func becomeCommand(call execCall, parent int, socket io.Writer) {
 	}
 	closeFilesOnExec()
 	if call.StandIn != nil {
-		call.StandIn.Run(call.Env, func(pid int, failure string) {
-			_, _ = fmt.Fprintf(socket, "%c%d %s", stepStandIn, pid, failure)
-			_ = unix.Shutdown(samehost.SocketFD, unix.SHUT_WR)
+		started := func(pid int, failure string) {
+			_, _ = fmt.Fprintf(socket, "%c%d %s%c", stepStandIn, pid, failure, endOfAnswer)
+		}
+		call.StandIn.Run(call.Env, started, func(why string) {
+			fmt.Fprintln(os.Stderr, why) // for the app's log
+			_, _ = io.WriteString(socket, why)
 		})
 	}
 	if call.Mark != 0 {
@@ -192,18 +196,35 @@ func (c *child) execute(call execCall) error {
 	if c.socket == nil {
 		return nil // the command runs already
 	}
-	defer closeAll(c.socket)
 	_ = c.process.Signal(syscall.SIGCONT) // somebody may have stopped the idle helper
 	// If the helper is dead, both calls fail and the answer is empty.
 	_ = writeCall(c.socket, call)
-	answer, _ := io.ReadAll(c.socket)
-	if _, err := fmt.Sscanf(string(answer), string(stepStandIn)+"%d", &c.mainPID); err == nil {
-		if _, failure, _ := strings.Cut(string(answer), " "); failure != "" {
-			return errors.New(failure)
-		}
-		return nil
+	fromHelper := bufio.NewReader(c.socket)
+	answer, _ := fromHelper.ReadString(endOfAnswer)
+	if _, err := fmt.Sscanf(answer, string(stepStandIn)+"%d", &c.mainPID); err != nil {
+		closeAll(c.socket)
+		return parseAnswer(answer, call)
 	}
-	return parseAnswer(string(answer), call)
+	c.awaitVerdict(fromHelper)
+	if _, failure, _ := strings.Cut(strings.TrimSuffix(answer, string(endOfAnswer)), " "); failure != "" {
+		return errors.New(failure)
+	}
+	return nil
+}
+
+// endOfAnswer ends what a stand-in says about the start. Why the app has ended follows on the same socket, and
+// not only in the output: a reason may quote those words, because they are regent's own.
+const endOfAnswer = '\x00'
+
+// awaitVerdict takes the socket from the child, which would close it before the last words are read.
+func (c *child) awaitVerdict(fromStandIn io.Reader) {
+	socket, verdict := c.socket, make(chan string, 1)
+	c.socket, c.verdict = nil, verdict
+	go func() {
+		defer closeAll(socket)
+		text, _ := io.ReadAll(fromStandIn) // after an error, keep what was read
+		verdict <- string(text)
+	}()
 }
 
 // parseAnswer turns the exec helper's answer into an error, or nil if the command is running. The socket

@@ -35,7 +35,7 @@ func (c *child) exitOf(state *os.ProcessState, ran time.Duration, left, isDaemon
 	if isDaemon && unit.HasFinished(e.Status) {
 		e.UnitFinished, e.Status, how = true, 1, "with status 0"
 	}
-	e.Reason = status.EndedAfter(ran) + " " + how
+	e.Reason = status.EndedAfter(ran) + " " + how + c.whyStandInEnded()
 	switch {
 	case c.limiter.OutOfMemory(): // Limits.explain adds the cause
 	case e.Normal && left:
@@ -45,6 +45,19 @@ func (c *child) exitOf(state *os.ProcessState, ran time.Duration, left, isDaemon
 		e.Reason += ". If it went to the background, it may still run: end it, and make the program stay in the foreground"
 	}
 	return e
+}
+
+// whyStandInEnded returns the end of a reason, or "". The child must have ended.
+func (c *child) whyStandInEnded() string {
+	if c.verdict == nil {
+		return ""
+	}
+	select {
+	case why := <-c.verdict:
+		return strings.TrimSuffix(": "+status.OneLine(why), ": ")
+	case <-time.After(drainMax): // a process that it has just forked may still have the socket
+		return ""
+	}
 }
 
 func (c Command) isDaemonUnit() bool {

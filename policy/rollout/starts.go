@@ -101,8 +101,8 @@ func (p *planner) obstacle(app policy.App) string {
 		return fmt.Sprintf("%s needs a restart of the nodes", app)
 	case len(hosts) == 0:
 		return fmt.Sprintf("each node of %s is down, is drained or has no permission", app)
-	case policy.FindSpec(p.wanted, app) == nil && !p.mayStartLocal(app):
-		return fmt.Sprintf("it has no key nodes, so each node would run an instance. If you want that, run: regent start %s", app)
+	case policy.FindSpec(p.wanted, app) == nil && !p.saysEach(app) && !p.mayStartLocal(app):
+		return fmt.Sprintf("it has no key nodes, so each node would run an instance. If you want that, add nodes: each, or run: regent start %s", app)
 	case a.ShouldRun(): // the other cases are about taking a service over
 	case a.Epoch == 0 && len(p.absent(app)) > 0 && p.mayExistAlready(app):
 		return fmt.Sprintf("%s may run on %s without regent, and no node answers there. Start that node, or take it out of the list", app, join(p.absent(app)))
@@ -123,7 +123,12 @@ func (p *planner) obstacle(app policy.App) string {
 	return ""
 }
 
-// mayStartLocal reports whether the start of a local app adds no second copy. Somebody may have forgotten its list.
+func (p *planner) saysEach(app policy.App) bool {
+	return p.where(func(n Node) bool { return n.defines(app) && !slices.Contains(n.Each, app) }) == nil
+}
+
+// mayStartLocal reports whether the start of a local app adds no second copy. Somebody may have forgotten its list,
+// which nobody refuses under Erlang's rules, or for an app in Go.
 func (p *planner) mayStartLocal(app policy.App) bool {
 	isNew := p.doc.FindApp(app) == nil
 	return isNew && len(p.doc.KnownNodes()) == 1 || p.status(app).Order.Is(policy.OrderStart) ||

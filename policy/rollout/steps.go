@@ -65,7 +65,7 @@ func (p *planner) whyStop(a *status.App) string {
 	switch {
 	case !inUse(a):
 	case old != nil && wanted == nil && defined:
-		p.refuse("to remove the app, delete it from apps too. To make it a local app, "+stopFirst, "%s is started, and the files have it in apps, but give it no nodes", a.Name)
+		p.refuse("to remove the app, delete it from apps too. To make it a local app, "+stopFirst, "%s is started, and the files have it in apps, but give it no list of nodes", a.Name)
 	case listed && dropped:
 		p.refuse("to remove the app, delete it from distributed too", "%s is started, and the files have it in distributed, but no longer in apps", a.Name)
 	case wanted != nil && a.Local():

@@ -46,7 +46,7 @@ func TestUnitsThatCannotBeApps(t *testing.T) {
 		"container":  "container.service uses podman",
 		"engine":     "engine.service runs dockerd, whose containers",
 		"guests":     "guests.service runs libvirtd, whose containers",
-		"sudo":       "sudo.service uses sudo",
+		"sudo":       "sudo.service uses podman",
 		"systemctl":  "systemctl.service uses systemctl",
 		"transient":  "transient.service uses systemd-run",
 		"tolerant":   "tolerant.service lists 254 in SuccessExitStatus",

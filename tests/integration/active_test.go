@@ -117,7 +117,7 @@ apps:
 	reaches(three[0])
 }
 
-func TestCommandWhoseWorkEscapesIsWarnedAbout(t *testing.T) {
+func TestNodeBootsAndReloadsWithACommandWhoseWorkEscapes(t *testing.T) {
 	t.Parallel()
 	const app = "\napps: {myapp: {command: [sh, -c, 'exec sleep 1000; %s']}}"
 	m := newHost(t)
@@ -125,12 +125,13 @@ func TestCommandWhoseWorkEscapesIsWarnedAbout(t *testing.T) {
 	node := m.beginNode1()
 	node.Says("the command uses docker")
 	m.Ready(client)
-	for _, command := range [][]string{{"config", "check", "one.yaml"}, {"doctor"}, {"run", "job", "--", "sh", "-c", "exit; docker run x"}} {
-		if r := m.Run(command...); !strings.Contains(r.Out+r.ErrOut, "the command uses docker") || !strings.Contains(r.Out+r.ErrOut, "--cgroups=split") {
+	for _, command := range [][]string{{"config", "check", "one.yaml"}, {"apply", "--yes"}, {"doctor"}, {"run", "job", "--", "sh", "-c", "exit; docker run x"}} {
+		if r := m.Run(command...); !strings.Contains(r.Out+r.ErrOut, "the command uses docker") || !strings.Contains(r.Out+r.ErrOut, "the key compose") {
 			t.Errorf("%v: %+v", command, r)
 		}
 	}
 	m.Write("one.yaml", strings.Replace(m.Read("one.yaml"), "/usr/bin/docker run", "systemctl start", 1))
+	m.Fails(1, []string{"nothing was changed", "the key unit"}, "apply", "--yes")
 	m.Must("reload")
 	node.Says("the command uses systemctl")
 }

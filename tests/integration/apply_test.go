@@ -78,6 +78,13 @@ func TestApply(t *testing.T) {
 	says(0, "apply --yes", "db runs on node2@lxw")
 	started("node2@lxw db")
 
+	t.Log("a local app must say so")
+	edit("apps:\n", "apps:\n  log: {command: [sh, -c, 'echo $REGENT_NODE log >>starts; exec sleep 1000']}\n")
+	says(1, "apply --yes", "nothing was changed", "log has no key nodes", "nodes: all", "nodes: each")
+	edit("log: {", "log: {nodes: each, ")
+	says(0, "apply --yes", "start log on node1@lxw, node2@lxw, node3@lxw")
+	started("node1@lxw log", "node2@lxw log", "node3@lxw log")
+
 	add("disk", "cleanup: ['true'], ")
 	edit("apps:\n", "allow_exec: true\napps:\n")
 	says(1, "apply --yes", "disk need a longer lease", "allow_exec is not applied")

@@ -163,7 +163,7 @@ func TestJobWithoutRootFollowsEligible(t *testing.T) {
 apps:
   myapp: {`+rarelyDue+`command: [./shell, -c, 'echo $REGENT_NODE $(id -u) $(ulimit -Hn) >>runs'], limits: {files: 77},
     eligible: {exec: [sh, -c, 'test ! -e unfit-$REGENT_NODE'], interval: 100ms, timeout: 10m}}
-  other: {command: [sleep, '1000']}
+  other: {command: [sleep, '1000'], nodes: each, env: {REGENT_X: x}}
 `, three...)
 	m.give("cookie")
 	m.give("c.yaml")
@@ -191,7 +191,7 @@ apps:
 	m.Write("c.yaml", strings.Replace(m.Read("c.yaml"), "'1000'", "'2000'", 1))
 	applied := m.applyWithLeader(1)
 	warning, failure, _ := strings.Cut(rig.WithoutSlowNotices(applied.ErrOut), "\n")
-	if !strings.Contains(warning, "other has no list of nodes") {
+	if !strings.Contains(warning, "REGENT_X may be replaced") {
 		t.Errorf("the apply does not begin with the file's warning: %+v", applied)
 	}
 	if strings.Count(applied.Out, "reloaded ") != 3 || !strings.HasPrefix(failure, "regent: apply: myapp had failed before") {

@@ -252,7 +252,7 @@ func (r *Reloader) apply(ctx context.Context, c, from *config.Config, everywhere
 	r.Runners.makeRunners()
 	configs, defs := r.Runners.describe()
 	r.record(plan.Changes)
-	for _, w := range c.Warnings {
+	for _, w := range c.WarningsAndRefusals() {
 		r.Runners.Log.Warn("reload: "+w.Message, "at", w.Position.String(), "hint", w.Hint)
 	}
 	keepers := slices.Collect(maps.Values(r.Runners.units))

@@ -43,6 +43,7 @@ func (r *Reloader) survey(files *config.Config, plan config.Reload) *config.Surv
 	for app, texts := range trapWarnings {
 		addWarnings(&s, app, texts...)
 	}
+	r.surveyRefusals(&s, files)
 	return &s
 }
 

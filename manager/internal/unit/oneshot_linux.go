@@ -65,7 +65,8 @@ func noteHalfStarted(name string, is bool) {
 }
 
 // CleanUp makes sure that the stop commands of a oneshot unit have succeeded. If ctx ends first, they go on.
-func CleanUp(ctx context.Context, name string) error {
+// With lenient, they may fail after a failed start, because they may have found nothing to undo.
+func CleanUp(ctx context.Context, name string, lenient bool) error {
 	lock, err := systemd.Variables.Lock(name, unix.LOCK_EX) // keeps the Keeper away
 	for errors.Is(err, unix.EWOULDBLOCK) && async.Sleep(ctx, time.Millisecond) {
 		lock, err = systemd.Variables.Lock(name, unix.LOCK_EX)
@@ -76,7 +77,7 @@ func CleanUp(ctx context.Context, name string) error {
 	defer func() { _ = lock.Close() }()
 	unit := samehost.Unit(name)
 	unit.Unseal()
-	err = withService(ctx, name, systemd.Forever, service.undo)
+	err = withService(ctx, name, systemd.Forever, func(s service) error { return s.undo(lenient) })
 	for len(unit.Processes()) > 0 && async.Sleep(ctx, time.Millisecond) { // KillMode may leave some
 		unit.Seal()
 	}
@@ -86,7 +87,7 @@ func CleanUp(ctx context.Context, name string) error {
 	return err
 }
 
-func (s service) undo() error {
+func (s service) undo(lenient bool) error {
 	before, err := s.state()
 	if err != nil {
 		return err
@@ -99,6 +100,14 @@ func (s service) undo() error {
 	}
 	if err != nil {
 		return err // the next attempt needs the note
+	}
+	if half && lenient && st.result != "timeout" {
+		_ = s.ResetFailed()
+		if _, err := s.IsLoaded(); err != nil { // the connection has broken
+			return err
+		}
+		noteHalfStarted(s.Name, false)
+		return nil
 	}
 	noteHalfStarted(s.Name, false)
 	if st.active == "failed" { // after half a start too: nobody knows how far that has come

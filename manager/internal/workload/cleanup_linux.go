@@ -22,6 +22,7 @@ func newCleanup(app Definition, earlier run.Cleanup, groupsFile string, output f
 	c.Order.InNode = app.InGo != nil
 	if app.IsOneshot() {
 		c.Unit, c.Timeout = app.Unit, app.Cleanup.Time()
+		c.Lenient = !app.Cleanup.Blocks
 	}
 	group := app.Config.Together(app.Name)
 	c.Order.After = group[slices.Index(group, app.Name)+1:]

@@ -32,6 +32,7 @@ type Cleanup struct {
 	App        policy.App
 	Command    Command // without Args: the app has no cleanup any longer, and Retry only forgets the failure
 	Unit       string  // a oneshot unit to stop before Command, which may then lack Args
+	Lenient    bool    // after a failed start of Unit, a failed stop does not count
 	Timeout    time.Duration
 	Order      samehost.CleanupOrder
 	GroupsFile string
@@ -59,6 +60,7 @@ type cleanupJob struct {
 	Env       []byte // joined by separator; a JSON string would lose bytes that are not UTF-8
 	IDs       []int
 	Unit      string
+	Lenient   bool
 }
 
 const separator = "\x00"
@@ -129,7 +131,7 @@ func (c *Cleanup) save(s run.Start) error {
 		return err
 	}
 	dir, dirErr := filepath.Abs(call.Dir)
-	job, err := json.Marshal(cleanupJob{c.order(), s, c.Timeout, call.Path, dir, call.Args, []byte(strings.Join(call.Env, separator)), call.IDs, c.Unit})
+	job, err := json.Marshal(cleanupJob{c.order(), s, c.Timeout, call.Path, dir, call.Args, []byte(strings.Join(call.Env, separator)), call.IDs, c.Unit, c.Lenient})
 	if err := cmp.Or(dirErr, err, os.MkdirAll(filepath.Dir(string(c.file())), 0o700)); err != nil {
 		return err
 	}
@@ -257,7 +259,7 @@ func (j *cleanupJob) run() error {
 		defer cancel(nil)
 		var unitErr error
 		if j.Unit != "" {
-			if unitErr = unit.CleanUp(ctx, j.Unit); j.Path == "" {
+			if unitErr = unit.CleanUp(ctx, j.Unit, j.Lenient); j.Path == "" {
 				result <- unitErr
 				return
 			}

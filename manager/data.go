@@ -28,7 +28,7 @@ func (n *Node) newStorage() *storage.Copies {
 		},
 	})
 	c := storage.NewCopies(storage.CopiesSettings{
-		Self: n.Name(), Dir: filepath.Join(n.dir.Path, "copies"), Stamps: stamper, Log: n.log,
+		Self: n.Name(), Dir: filepath.Join(n.dir.Path, "copies"), Vault: n.dir.Path + "-aside", Stamps: stamper, Log: n.log,
 		Checked: func(app policy.App, r appdata.Report) { n.agent.Post(machine.DataChecked{App: app, Report: r}) },
 		Paused:  n.metrics.CountCopyPause,
 		Stream: func() storage.StreamSettings {

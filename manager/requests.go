@@ -15,6 +15,7 @@ import (
 	"github.com/regent/regent/manager/agent"
 	"github.com/regent/regent/manager/internal/apps"
 	"github.com/regent/regent/manager/internal/keys"
+	"github.com/regent/regent/manager/internal/storage"
 	"github.com/regent/regent/manager/run/applog"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/audit"
@@ -95,6 +96,9 @@ func (h requestHandler) do(ctx context.Context, r service.Request, who access.Ca
 			return h.examiner.Examine(), nil
 		case r.Examine == service.ExamineClock:
 			return h.examiner.ReadClock(), nil
+		case r.Examine == service.ExamineAside:
+			list, err := h.node.runners.Copies.Asides(ctx)
+			return service.AsideReply{Asides: list}, err
 		}
 		if who.Name != access.CookieHolder && !who.Role.Includes(access.Operator) && who.Role != access.Holder {
 			return requests.WithoutArguments(h.node.reporter.sharedStatus(0)), nil
@@ -166,6 +170,9 @@ func (h requestHandler) do(ctx context.Context, r service.Request, who access.Ca
 			}
 		}
 	case service.VerbForget:
+		if r.Aside != "" {
+			return nil, h.removeAside(ctx, r.Aside)
+		}
 		if r.App != "" {
 			return nil, h.forgetSingleton(ctx, r)
 		}
@@ -207,6 +214,17 @@ func (n *Node) readOwnHistory(q audit.PageQuery) (audit.Page, error) {
 	}
 	first, last, load := n.server.Load().Messages(kv.HistoryStream(n.opts.Cluster))
 	return audit.ReadPage(q, first, last, load), nil
+}
+
+func (h requestHandler) removeAside(ctx context.Context, id string) error {
+	err := h.node.runners.Copies.RemoveAside(ctx, id)
+	switch {
+	case errors.Is(err, storage.ErrNoAside):
+		return service.Errorf(service.CodeUnknown, "%v", err)
+	case err != nil && ctx.Err() == nil:
+		return service.Errorf(service.CodeRefused, "can't remove all of %v", err)
+	}
+	return err
 }
 
 func (h requestHandler) forgetSingleton(ctx context.Context, r service.Request) error {

@@ -16,6 +16,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/micro"
 
+	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/internal/policy/applying"
 	"github.com/regent/regent/internal/policy/fault"
 	"github.com/regent/regent/policy/access"
@@ -47,6 +48,11 @@ type ReloadReply struct {
 	// Boot says what would keep the node from booting with its files. Only Details has the real causes. nil: no boot was tried.
 	Boot   *applying.Trial `json:"boot,omitempty"`
 	Edited string          `json:"edited,omitempty"` // this file of the node differs from its copy of the last applied one
+}
+
+// AsideReply lists what a node has set aside.
+type AsideReply struct {
+	Asides []appdata.Aside `json:"asides,omitempty"`
 }
 
 // PageReply says where the node's page is.

@@ -56,6 +56,7 @@ const (
 const (
 	ExamineMachine = "machine" // the reply is a checkup.Machine
 	ExamineClock   = "clock"   // the reply is a checkup.Clock, and comes at once
+	ExamineAside   = "aside"   // the reply is an AsideReply
 )
 
 // verbs says which fields a request may have, and which function checks their values.
@@ -75,7 +76,7 @@ var verbs = map[string]struct {
 	VerbUndrain:    {[]string{"node", "lose_data", "user"}, checkNode},
 	VerbPause:      {[]string{"app", "for_ms", "reason", "user"}, checkOptionalApp},
 	VerbResume:     {[]string{"app", "lose_data", "user"}, checkOptionalApp},
-	VerbForget:     {[]string{"node", "app", "user"}, checkForget},
+	VerbForget:     {[]string{"node", "app", "aside", "user"}, checkForget},
 	VerbLoad:       {[]string{"app", "timeout_ms", "nodes"}, checkLoad},
 	VerbConfig:     {[]string{"voters", "apps"}, checkConfig},
 	VerbReload:     {[]string{"plan"}, func(Request) error { return nil }},
@@ -133,7 +134,7 @@ type Request struct {
 	// History asks for events from the node's own files. It is part of the verb status because every login
 	// may send that verb, also the logins that an older version has made.
 	History *audit.PageQuery `json:"history,omitempty"`
-	Examine string           `json:"examine,omitempty"` // ExamineMachine or ExamineClock; part of the verb status for the same reason
+	Examine string           `json:"examine,omitempty"` // such as ExamineMachine; part of the verb status for the same reason
 
 	// Page asks the node to let the sender into its page in the browser. The value is the SHA-256 of a one-time token, in
 	// hexadecimal digits. The token itself does not cross NATS, where other people with the same role can read replies.
@@ -151,6 +152,9 @@ type Request struct {
 
 	// ForgetPorts makes a reset forget which ports of the app other nodes have reached.
 	ForgetPorts bool `json:"forget_ports,omitempty"`
+
+	// Aside is the ID of a set-aside directory that the node must delete. It is part of the verb forget, which every admin's login may send.
+	Aside string `json:"aside,omitempty"`
 
 	// Rehearse asks for one step of a rehearsal. It is part of the verb takeover, so that the logins of an older version may send it.
 	Rehearse *rehearsal.Request `json:"rehearse,omitempty"`
@@ -182,6 +186,8 @@ func (r Request) action() string {
 		return "trigger"
 	case r.Rehearse != nil:
 		return r.Rehearse.Summary()
+	case r.Aside != "":
+		return "remove the set-aside directory " + r.Aside
 	case r.AcceptSettings:
 		return "reset, and accept the settings that differ"
 	case r.ForgetPorts:
@@ -308,8 +314,8 @@ func checkOptionalApp(r Request) error {
 func missing(field string) error { return fmt.Errorf("field %q is missing", field) }
 
 func checkStatus(r Request) error {
-	if r.Examine != "" && r.Examine != ExamineMachine && r.Examine != ExamineClock {
-		return errors.New(`field "examine" must be "machine" or "clock"`)
+	if r.Examine != "" && r.Examine != ExamineMachine && r.Examine != ExamineClock && r.Examine != ExamineAside {
+		return errors.New(`field "examine" must be "machine", "clock" or "aside"`)
 	}
 	if r.Page != "" && (len(r.Page) != 64 || strings.Trim(r.Page, "0123456789abcdef") != "") {
 		return errors.New(`field "page" must have 64 hexadecimal digits in lower case`)
@@ -417,6 +423,12 @@ func checkRecord(r Request) error {
 
 func checkForget(r Request) error {
 	switch {
+	case r.Aside != "" && (r.App != "" || r.Node != ""):
+		return errors.New(`expected the field "aside" without "node" and "app"`)
+	case r.Aside != "" && (len(r.Aside) != 8 || strings.Trim(r.Aside, "0123456789abcdef") != ""):
+		return errors.New(`field "aside" must have 8 hexadecimal digits in lower case`)
+	case r.Aside != "":
+		return nil
 	case r.App == "":
 		return checkNode(r)
 	case r.Node != "":

@@ -18,7 +18,7 @@ func commandIndex(root *cobra.Command) string {
 				if root.ContainsGroup(c.GroupID) { // a subcommand may be for experts
 					heading = c.GroupID
 				}
-				if heading == g.ID && !c.HasSubCommands() {
+				if heading == g.ID && c.Annotations[isGroup] == "" {
 					fmt.Fprintf(&b, "- `%s`: %s\n", title(c), inMarkdown(c.Short))
 				}
 			}

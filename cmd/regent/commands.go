@@ -48,7 +48,7 @@ cluster. One file describes the machines and the apps. To see how it works, run:
 	section(root, "See what happens:", newStatus(), newWhy(), newLogs(), newEvents(), newUI(), newTop(), newNodes(), newApps(), newPlan(), newNotify())
 	section(root, "Control apps:", newStart(), newStop(), newRestart(), newTakeover(), newRehearse(), newTrigger(), newPermit())
 	section(root, "Maintain the machines:", newDrain(), newUndrain(), newPause(), newResume(), newVoters(), newForget(), newRelease(), newBackup())
-	section(root, troubleshoot, newDoctor(), newReset(), newAccept(), newRecover(), newRestore(), newVerify(), newReport(), newVersion())
+	section(root, troubleshoot, newDoctor(), newReset(), newAccept(), newAside(), newRecover(), newRestore(), newVerify(), newReport(), newVersion())
 	section(root, "Without a configuration file:", newRun())
 	section(root, forExperts, newNode(), newReload())
 	section(root, "Erlang and messages:", newErl(), newPing(), newRPC(), newSpawn(), newSend(), newRemsh(), newNet())

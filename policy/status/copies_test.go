@@ -54,12 +54,16 @@ func TestWhatTheStatusSaysAboutCopies(t *testing.T) {
 		{"too long a one", func(_ *App, b *Candidate) { b.Copy.Failure, *b.LagMS = appdata.Packaged, 181e3 }, trouble.CopyOverdue, "because dpkg"},
 		{"another file", func(_ *App, b *Candidate) { b.Copy = appdata.CopyReport{} }, trouble.CopyKeyMissing, "b@h lacks the key"},
 		{"a boot", func(_ *App, b *Candidate) { *b = Candidate{Node: b.Node, Standing: StandingSyncing} }, "", "c@h is 10s old"},
-		{"two directories aside", func(_ *App, b *Candidate) { b.Copy = b.Copy.WithAside([]string{"/etc/x", "/var/x"}) }, trouble.SetAside, "in /etc/x, /var/x"},
-		{"too many to name", func(_ *App, b *Candidate) { b.Copy = b.Copy.WithAside(slices.Repeat([]string{"/srv/x"}, 99)) }, trouble.SetAside, "the first of 99"},
+		{"two directories aside", func(_ *App, b *Candidate) {
+			b.Copy = b.Copy.WithAside([]appdata.Aside{{Path: "/etc/x", Bytes: 1e6}, {Path: "/var/x", Bytes: 2e6}})
+		}, trouble.SetAside, "lacks (3.0 MB)"},
+		{"no room beside them", func(_ *App, b *Candidate) {
+			b.Copy = b.Copy.WithAside([]appdata.Aside{{Path: "/var/x", Bytes: 2e9, RoomIsShort: true}, {Path: "/etc/x"}})
+		}, trouble.AsideCrowds, "(2.0 GB), and the room on their disk is short"},
 		{"files aside, and no key", func(web *App, b *Candidate) {
 			web.Candidates[0].Copy.Every, web.Candidates[2].Copy.Every = 0, 0
 			b.Copy = appdata.CopyReport{Aside: "/srv/aside", AsideCount: 2}
-		}, trouble.SetAside, "/srv/aside (the first of 2"},
+		}, trouble.SetAside, "in /srv/aside"},
 	} {
 		d, web, b := copiedCluster()
 		test.change(web, b)

@@ -101,22 +101,25 @@ func (d *Document) copiesExplain(a *App, c Candidate) bool {
 }
 
 func (f *finder) setAside(a *App, c Candidate) {
-	where := c.Copy.Aside
-	if where == "" {
+	if c.Copy.Aside == "" {
 		return
 	}
-	advice := "Copy what you need to the node that runs the app, and then remove that directory"
-	if c.Copy.AsideRest != "" {
-		where += ", " + c.Copy.AsideRest
-		advice = strings.Replace(advice, "that directory", "these directories", 1)
-	} else if c.Copy.AsideCount > 1 {
-		where += fmt.Sprintf(" (the first of %d such directories)", c.Copy.AsideCount)
-	}
-	f.add(trouble.Trouble{
+	t := trouble.Trouble{
 		Kind: trouble.SetAside, App: a.Name, Node: c.Node,
-		Text:   fmt.Sprintf("%s: %s has set aside files that the app's data lacks, in %s", a.Name, c.Node, where),
-		Advice: advice,
-	})
+		Text:   fmt.Sprintf("%s: %s has set aside files that the app's data lacks", a.Name, c.Node),
+		Advice: "To list them, run: regent aside",
+	}
+	if c.Copy.AsideBytes > 0 {
+		t.Text += fmt.Sprintf(" (%s)", appdata.SizeWords(c.Copy.AsideBytes))
+	} else { // an older node can't answer that command
+		t.Text += ", in " + c.Copy.Aside
+	}
+	if c.Copy.AsideCrowds {
+		t.Kind = trouble.AsideCrowds
+		t.Text += ", and the room on their disk is short"
+		t.Advice = "Save what you need of them, and remove them, or free other space. " + t.Advice
+	}
+	f.add(t)
 }
 
 // blurredCopies adds at most one trouble. It names no node, because the cause is on the owner, and the standbys change with each move.

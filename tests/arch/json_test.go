@@ -45,6 +45,7 @@ var messages = map[string]string{
 	"reply to reload":               "bus/service ReloadReply",
 	"reply to status":               "policy/status Document",
 	"reply to status with examine":  "policy/checkup Machine",
+	"reply to status with aside":    "bus/service AsideReply",
 	"reply to status with history":  "policy/audit Page",
 	"reply to status with page":     "bus/service PageReply",
 	"reply to the step inspect":     "internal/policy/rehearsal Inspection",
@@ -92,6 +93,7 @@ var messages = map[string]string{
 
 	"regent apply":            "cmd/regent applyResult",
 	"regent apps":             "policy/status AppList",
+	"regent aside":            "cmd/regent asideList",
 	"regent backup":           "cmd/regent backup",
 	"regent config apply":     "cmd/regent applyConfig()",
 	"regent config check":     "cmd/regent configCheck",

@@ -129,6 +129,10 @@ func TestAPI(t *testing.T) {
 		reply, _ := a.request("status", `{"examine":"`+what+`"}`)
 		a.check("examine.reply", reply.Data)
 	}
+	asides, _ := a.request("status", `{"examine":"aside"}`)
+	a.check("aside.reply", asides.Data)
+	a.expect("forget", `{"aside":"0123abcd"}`, 404)
+	a.expect("forget", `{"aside":"/srv/www"}`, 400)
 	a.expect("status", `{"examine":"all"}`, 400)
 	a.expect("start", `{"app":"myapp","type":"transient"}`, 0)
 	a.expect("start", `{"app":"myapp"}`, 409)

@@ -62,5 +62,5 @@ func TestComposeGuide(t *testing.T) {
 	})
 	c.a.awaits(t, "sudo regent why web", "web runs on regent@a")
 	c.hub.awaits(t, curl+"http://10.0.0.9/new", "from a standby")
-	c.a.awaits(t, "! sudo regent status --check", "has set aside")
+	c.a.awaits(t, "sudo regent status", "has set aside")
 }

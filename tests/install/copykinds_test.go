@@ -74,5 +74,5 @@ func TestCopiesOfAJob(t *testing.T) {
 	c.b.reboot(t, func() { c.b.signal(t, syscall.SIGKILL) }, func() {
 		c.a.awaits(t, "sudo regent trigger web --wait", "")
 	})
-	c.b.awaits(t, "sudo sh -c 'cat /srv/job.set-aside-*/new'", "input")
+	c.b.awaits(t, "sudo regent aside | awk '$2 == \"regent@b\" {print $NF \"/new\"}' | sudo xargs -r cat", "input")
 }

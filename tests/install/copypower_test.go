@@ -51,7 +51,7 @@ func (m *machine) received() int { return int(numberAfter("/proc/"+m.process()+"
 
 // aside returns the directories with files that regent has set aside.
 func (m *machine) aside(t *testing.T) []string {
-	return strings.Fields(m.asRoot(t, "ls -d /srv/*.set-aside-* 2>/dev/null || true"))
+	return strings.Fields(m.asRoot(t, `regent aside 2>/dev/null | awk '$2 == "regent@`+m.name+`" {print $NF}'`))
 }
 
 // inCopy returns those uploads that have a file in the machine's data.
@@ -138,12 +138,12 @@ func (p powerTest) loseOwner(t *testing.T, quarters int) {
 	// The operator reads where the files are, and puts them back.
 	dirs := p.a.aside(t)
 	for _, dir := range dirs {
-		p.b.awaits(t, "! sudo regent status --check", dir)
+		p.b.awaits(t, "sudo regent aside", dir)
 	}
 	for u, path := range found {
 		rig.Check(t, os.Rename(path, p.a.path(uploadsDir+"/"+u.String())))
 	}
-	p.a.asRoot(t, "rm -rf "+strings.Join(dirs, " "))
+	p.a.asRoot(t, `for dir in `+strings.Join(dirs, " ")+`; do regent aside remove --yes $dir; done`)
 }
 
 // findAside returns the paths of those uploads that a has set aside undamaged.

@@ -228,34 +228,26 @@ func (r *recipeTrial) enter(t *testing.T, commands []typed) {
 	}
 }
 
-var setAside = regexp.MustCompile(`regent@(\w) has set aside .*? (/\S*set-aside-\S*Z)`)
-
-// removeSetAside does what the check asks, until all is well. Only these machines may have set files aside.
+// removeSetAside waits until all is well, and removes what is set aside. Only these machines may have done that.
 func (r *recipeTrial) removeSetAside(t *testing.T, machines ...*machine) {
 	t.Helper()
-	for well := false; !well; {
-		wait.Seeing(t, "the check passes, or names a new directory", func() (string, bool) {
-			out, err := r.a.tryAs("root", "regent status --check")
-			well = err == nil
-			removed := false
-			for _, found := range setAside.FindAllStringSubmatch(out, -1) {
-				i := slices.IndexFunc(machines, func(m *machine) bool { return m.name == found[1] })
-				if i < 0 {
-					t.Fatalf("%s has set files aside:\n%s", found[1], out)
-				}
-				machines[i].asRoot(t, r.onAside)
-				if files, err := machines[i].tryAs("root", "test -e "+found[2]+"; find "+found[2]+" -type f | head -n 5; rm -r "+found[2]); err == nil {
-					t.Logf("removed on %s:\n%s", found[1], files)
-					removed = true
-				}
-			}
-			if well {
-				t.Log(out)
-			}
-			return out, well || removed
-		})
+	wait.Seeing(t, "the check passes", func() (string, bool) {
+		out, err := r.a.tryAs("root", "regent status --check")
+		return out, err == nil
+	})
+	list := r.a.asRoot(t, "regent aside")
+	t.Log(list)
+	for _, found := range setAside.FindAllStringSubmatch(list, -1) {
+		i := slices.IndexFunc(machines, func(m *machine) bool { return m.name == found[2] })
+		if i < 0 {
+			t.Fatalf("%s has set files aside:\n%s", found[2], list)
+		}
+		machines[i].asRoot(t, r.onAside)
+		r.a.asRoot(t, "regent aside remove --yes "+found[1])
 	}
 }
+
+var setAside = regexp.MustCompile(`(?m)^([0-9a-f]{8}) +regent@(\w) `)
 
 func (r *recipeTrial) rehearse(t *testing.T) {
 	out := r.a.patiently(t, "regent rehearse "+r.app+" --yes")

@@ -188,8 +188,8 @@ func (c *cluster) leaveRsyncRecipe(t *testing.T, files *uploader, owner *machine
 	standbys := slices.DeleteFunc(slices.Clone(c.all), func(m *machine) bool { return m == owner })
 	for _, m := range standbys {
 		equal(t, "the pages on "+m.name, m.asRoot(t, "cd "+uploadsDir+"; grep -H . *.html"), "index.html:new")
-		equal(t, "what "+m.name+" has set aside", m.asRoot(t, "cd /srv/www.set-aside-*/files; grep -H . *"), "deleted.html:old\nindex.html:old")
-		owner.awaits(t, "sudo regent status --check || true", "regent@"+m.name+" has set aside files")
+		equal(t, "what "+m.name+" has set aside", m.asRoot(t, "cd "+m.aside(t)[0]+"/files; grep -H . *"), "deleted.html:old\nindex.html:old")
+		owner.awaits(t, "sudo regent status", "regent@"+m.name+" has set aside files")
 	}
 	followNextBlock() // the removal of those files
 	if len(blocks) > 0 {

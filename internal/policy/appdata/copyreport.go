@@ -37,16 +37,25 @@ type CopyReport struct {
 	Aside      string `json:"aside,omitempty"`       // a directory with files that were set aside
 	AsideCount int    `json:"aside_count,omitempty"` // of all such directories
 	AsideRest  string `json:"aside_rest,omitempty"`  // the other ones, with a comma after each but the last; empty if they don't fit
+
+	AsideBytes  int64 `json:"aside_bytes,omitempty"`  // of all of them; version 0.6.0 does not tell
+	AsideCrowds bool  `json:"aside_crowds,omitempty"` // the room on the disk of one of them is short
 }
 
-// WithAside names the directories with files that were set aside. A first set-up leaves one for each directory of the data.
-func (r CopyReport) WithAside(dirs []string) CopyReport {
-	if len(dirs) == 0 {
+// WithAside sums up the directories with files that were set aside.
+func (r CopyReport) WithAside(all []Aside) CopyReport {
+	var paths []string
+	for _, a := range all {
+		paths = append(paths, a.Path)
+		r.AsideBytes += a.Bytes
+		r.AsideCrowds = r.AsideCrowds || a.RoomIsShort
+	}
+	if len(paths) == 0 {
 		return r
 	}
-	r.Aside = dirs[0]
-	r.AsideCount = len(dirs)
-	if rest := strings.Join(dirs[1:], ", "); rest == Shorten(rest) {
+	r.Aside = paths[0]
+	r.AsideCount = len(paths)
+	if rest := strings.Join(paths[1:], ", "); rest == Shorten(rest) {
 		r.AsideRest = rest
 	}
 	return r

@@ -75,6 +75,7 @@ const (
 	CopyShared     Kind = "copy_shared"
 	FirstCopy      Kind = "first_copy"
 	SetAside       Kind = "set_aside"
+	AsideCrowds    Kind = "set_aside_room"
 	DatabaseCopies Kind = "database_copies"
 	CopyBlurred    Kind = "copy_blurred"
 	CopyWaits      Kind = "copy_waits"
@@ -183,7 +184,8 @@ var Table = []Row{
 	{Kind: CopyKeyMissing, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "only some of an app's nodes have `copy_every`"},
 	{Kind: CopyShared, Level: Notice, Topic: appsOfNode, Meaning: "an app has `copy_every`, but its data is on shared storage"},
 	{Kind: FirstCopy, Level: Degraded, Topic: appsOfNode, Meaning: "a standby has no usable copy yet, and one is under way"},
-	{Kind: SetAside, Level: Degraded, Topic: appsOfNode, Meaning: "a node has set files aside that a copy would have destroyed"},
+	{Kind: SetAside, Level: Notice, Topic: appsOfNode, Meaning: "a node has set files aside that a copy would have destroyed"},
+	{Kind: AsideCrowds, Level: Degraded, Topic: appsOfNode, Meaning: "files are set aside on a disk whose room is short"},
 	{Kind: DatabaseCopies, Level: Degraded, Meaning: "a standby gets no instant of a database"},
 	{Kind: CopyWaits, Level: Notice, Meaning: "copies wait for dpkg or rpm on a standby"},
 	{Kind: CopyBlurred, Level: Notice, Meaning: "the files of a copy are from different moments"},

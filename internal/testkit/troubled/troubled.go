@@ -155,6 +155,7 @@ var examples = map[trouble.Kind]func(cluster){
 	trouble.CopyFails:      copied(appdata.CopyReport{Failure: appdata.Failed, Error: "input/output error"}),
 	trouble.CopyShared:     copied(appdata.CopyReport{Failure: appdata.Shared, Error: "/srv/www is shared"}),
 	trouble.SetAside:       copied(appdata.CopyReport{Aside: "/srv/aside", AsideCount: 1}),
+	trouble.AsideCrowds:    copied(appdata.CopyReport{Aside: "/srv/aside", AsideCount: 1, AsideBytes: 5e9, AsideCrowds: true}),
 	trouble.DatabaseCopies: copied(appdata.CopyReport{Undecided: true, Database: appdata.Database{Kind: "SQLite", Path: "/srv/www/db"}}),
 	trouble.CopyWaits:      copied(appdata.CopyReport{Packages: true}),
 	trouble.CopyBlurred:    copied(appdata.CopyReport{Blur: "/srv/www/log keeps changing. Raise copy_pause"}),

@@ -201,7 +201,7 @@ func (c *Copier) Look(ctx context.Context, copied appdata.CopyReport, judge func
 			r.Copy.Failure, r.Copy.Error = appdata.NoRsync, err.Error()
 		}
 	}
-	r.Copy = r.Copy.WithAside(c.keeper.Aside())
+	r.Copy = r.Copy.WithAside(c.node.asidesOf(c.app))
 	c.lastLook.Store(&r)
 	return r
 }
@@ -270,10 +270,10 @@ func (c *Copier) Hold(ctx context.Context, user policy.App, w Writer) (release f
 		c.attempt.cancel()
 	}
 	c.mu.Unlock()
-	started := policy.TimeOf(time.Now())
+	started := c.node.Stamps.now() // the clock of the stamps, which nobody can set
 	release = sync.OnceFunc(func() {
 		if data := c.present(); user != c.app && data.Every > 0 {
-			c.node.Stamps.Touch(c.node.life, c.app, data.Dirs, started)
+			c.touch(data.Dirs, started)
 		}
 		c.mu.Lock()
 		delete(c.holds, h)
@@ -281,10 +281,32 @@ func (c *Copier) Hold(ctx context.Context, user policy.App, w Writer) (release f
 		c.tellCamera()
 		c.wake()
 	})
-	if err := c.inTurn(ctx, func() error { return c.keeper.Settle(ctx) }); err != nil {
+	err := c.inTurn(ctx, func() error { return c.keeper.Settle(ctx) })
+	if errors.Is(err, dircopy.ErrUnsettled) {
+		c.log.Warn("a later copy may set files aside without need", "cause", err)
+	} else if err != nil {
 		return release, fmt.Errorf("%w: can't finish a copy: %w", appdata.ErrRefused, err)
 	}
 	return release, nil
+}
+
+const (
+	touchMax   = 100 * time.Millisecond // keeps a disk that hangs from delaying the end of an instance
+	touchesMax = 5 * time.Second        // the same for the end of the node
+)
+
+// touch may go on after it has returned. It has the turn, so the next copy to this node waits for it.
+func (c *Copier) touch(dirs []Dir, started policy.Time) {
+	ended := time.Now()
+	ctx := context.WithoutCancel(c.node.life)
+	c.node.touches.Add(1)
+	done := async.Go(func() {
+		defer c.node.touches.Add(-1)
+		c.turn <- struct{}{}
+		defer func() { <-c.turn }()
+		c.node.Stamps.Touch(ctx, c.app, dirs, started, ended)
+	})
+	async.ReceiveWithin(ctx, done, touchMax)
 }
 
 func (c *Copier) tellCamera() {

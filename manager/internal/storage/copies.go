@@ -7,6 +7,7 @@ import (
 	"net"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -49,6 +50,7 @@ type StreamSettings = stream.Settings
 type CopiesSettings struct {
 	Self    node.Name
 	Dir     string // for the state of the copies
+	Vault   string // for the files that are set aside, if they are on its file system
 	Stamps  *Stamper
 	Checked func(policy.App, appdata.Report) // tells the state machine
 	Stream  func() StreamSettings            // called only when the node is connected
@@ -64,8 +66,14 @@ type Copies struct {
 	born time.Time
 
 	packages packages
+	touches  atomic.Int64 // that are under way
 
 	reloaded chan struct{}
+
+	asides     *dircopy.Asides
+	asidesTurn chan struct{} // has a value while somebody uses them
+	setAside   chan struct{} // a commit has begun to set files aside
+	lastAsides atomic.Pointer[[]appdata.Aside]
 
 	mu       sync.Mutex
 	apps     map[policy.App]*Copier         // none is ever removed, so its holds outlast a reload
@@ -77,6 +85,8 @@ type Copies struct {
 func NewCopies(s CopiesSettings) *Copies {
 	c := &Copies{CopiesSettings: s, born: time.Now(), apps: map[policy.App]*Copier{}, reloaded: make(chan struct{}, 1)}
 	c.packages = machinePackages
+	c.asides = dircopy.NewAsides(s.Dir, s.Vault)
+	c.asidesTurn, c.setAside = make(chan struct{}, 1), make(chan struct{}, 1)
 	c.cameras = map[policy.App]*dircopy.Camera{}
 	c.life, c.end = context.WithCancel(context.Background())
 	return c
@@ -88,11 +98,20 @@ func (c *Copies) Close() {
 	c.mu.Lock()
 	endpoint, cameras := c.endpoint, maps.Clone(c.cameras)
 	c.mu.Unlock()
+	c.awaitTouches()
 	if endpoint != nil {
 		endpoint.Close()
 	}
 	for _, camera := range cameras { // a disk may hang. Then the next run removes the shadow
 		async.ReceiveWithin(context.Background(), async.Go(camera.Close), time.Second)
+	}
+}
+
+// awaitTouches lets the last members of the groups finish their stamps. See Copier.touch.
+func (c *Copies) awaitTouches() {
+	ctx, cancel := context.WithTimeout(context.Background(), touchesMax)
+	defer cancel()
+	for c.touches.Load() > 0 && async.Sleep(ctx, leaseEvery) {
 	}
 }
 
@@ -107,6 +126,7 @@ func (c *Copies) Of(app policy.App) *Copier {
 			holds:   map[*hold]bool{},
 			limiter: rate.NewLimiter(rate.Inf, 0),
 		}
+		c.apps[app].keeper.OnAside = func() { async.Offer(c.setAside, struct{}{}) }
 		c.apps[app].steering.Store(&appdata.Steering{})
 	}
 	return c.apps[app]

@@ -67,26 +67,22 @@ func (st *Stamper) AwaitRecord(ctx context.Context, app policy.App) error {
 	}
 }
 
-// Touch gives this node's final stamps the present time. Files that are newer than a stamp count as written by somebody else,
-// and are set aside after a move. But other members of the group may write until they have ended too.
+// Touch gives this node's final stamps the time at which another member of the group has ended. Files that are newer than a stamp
+// count as written by somebody else, and are set aside after a move. But that member may have written until its end. Touch may hang.
 //
 // A stamp from before the start of that member stays as it is, because a user may have added files since.
-func (st *Stamper) Touch(ctx context.Context, app policy.App, dirs []Dir, started policy.Time) {
-	now := time.Now()
-	touched := async.Go(func() {
-		for _, d := range dirs {
-			o := d.open(ctx, app)
-			if o.Stamp.Node == st.Self && o.Stamp.Final != 0 && o.Stamp.Time >= started {
-				_ = o.root.Chtimes(o.file, now, now) // at worst, too much is set aside
+func (st *Stamper) Touch(ctx context.Context, app policy.App, dirs []Dir, started policy.Time, ended time.Time) {
+	for _, d := range dirs {
+		o := d.open(ctx, app)
+		if o.Stamp.Node == st.Self && o.Stamp.Final != 0 && o.Stamp.Time >= started {
+			// On a busy machine, the app itself may have ended meanwhile. Its stamp must not get an earlier time than its last writes.
+			if info, err := o.root.Lstat(o.file); err == nil && info.ModTime().Before(ended) {
+				_ = o.root.Chtimes(o.file, ended, ended) // at worst, too much is set aside
 			}
-			o.close()
 		}
-	})
-	async.ReceiveWithin(ctx, touched, touchMax)
+		o.close()
+	}
 }
-
-// touchMax keeps a disk that hangs from delaying the end of an instance.
-const touchMax = 100 * time.Millisecond
 
 // FileName returns the name of an app's stamp. It has the name of the app, because several apps may use one directory.
 func FileName(app policy.App) string { return appdata.FilePrefix + string(app) }

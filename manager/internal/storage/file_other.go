@@ -7,6 +7,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/regent/regent/internal/disk"
 	"github.com/regent/regent/internal/policy/appdata"
 )
 
@@ -28,10 +29,4 @@ func orAsOwner(_ fs.FileInfo, access func() error) error { return access() }
 
 func checkWritable(string) error { return nil }
 
-// syncDir ignores errors, because some systems can't sync directories.
-func syncDir(root *os.Root) error {
-	if dir, err := root.Open("."); err == nil {
-		_, _ = dir.Sync(), dir.Close()
-	}
-	return nil
-}
+func syncDir(root *os.Root) error { return disk.SyncDir(root.Name()) }

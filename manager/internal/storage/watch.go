@@ -18,6 +18,7 @@ const (
 // Watch tells the state machine whether this node has the data of each app, and keeps the copies, until ctx ends.
 // It calls apps() again after Reloaded.
 func (c *Copies) Watch(ctx context.Context, apps func() map[policy.App]Data) {
+	defer async.Start(ctx, c.tendAsides)()
 	for ctx.Err() == nil {
 		all := apps()
 		c.configure(all)

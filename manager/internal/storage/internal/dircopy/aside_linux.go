@@ -1,16 +1,50 @@
 package dircopy
 
-// Where do the files go that a copy must not destroy? Their directories are private while they are filled. At the end they look
-// like those of the data, so that "cp -a" brings the files back without locking the app out.
+// Where do the files go that a copy must not destroy? Their directory is in a wrapper that only the node's user can enter. At the end it looks
+// like the data's directory, so that "cp -a" brings the files back without locking the app out. [Asides] has it from then on.
 
 import (
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 
 	"github.com/regent/regent/internal/policy/appdata"
 )
+
+// The parts of a path such as /srv/.regent-stamp-aside.3fa91c2e/www.set-aside-2027-01-02T204024.758Z.
+const (
+	wrapperPrefix = appdata.FilePrefix + "aside." // so it is no data, and a pattern such as conf.d/* does not match it
+	asideMark     = ".set-aside-"
+	asideDate     = "2006-01-02T150405.000Z"
+	insideName    = "_top" // in place of the data's name, if the wrapper is inside the data
+)
+
+// asideID has the host's name in it, because two standbys may commit in the same millisecond.
+func asideID(unwrappedPath string) string {
+	host, _ := os.Hostname() // the time nearly always differs anyway
+	return digest(host + unwrappedPath)[:8]
+}
+
+// changingIndex keeps a commit and [Asides] from undoing each other's changes of an asideFile.
+var changingIndex sync.Mutex
+
+func addPath(index, path string) error {
+	changingIndex.Lock()
+	defer changingIndex.Unlock()
+	all := readPaths(index)
+	if slices.Contains(all, path) {
+		return nil
+	}
+	return save(index, append(all, path))
+}
+
+func dropPath(index, path string) error {
+	changingIndex.Lock()
+	defer changingIndex.Unlock()
+	return save(index, slices.DeleteFunc(readPaths(index), func(other string) bool { return other == path }))
+}
 
 func (a *applier) setAside(path string) error {
 	if a.aside == nil {
@@ -35,11 +69,12 @@ func (a *applier) asidePath() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	date := a.time.UTC().Format("2006-01-02T150405.000Z")
+	home, dataName := filepath.Dir(target), filepath.Base(target)
 	if a.inside {
-		return filepath.Join(target, appdata.FilePrefix+string(a.keeper.app)+".set-aside-"+date), nil
+		home, dataName = target, insideName
 	}
-	return filepath.Join(filepath.Dir(target), fmt.Sprintf("%.50s.set-aside-%s", filepath.Base(target), date)), nil
+	name := fmt.Sprintf("%.50s%s%s", dataName, asideMark, a.time.UTC().Format(asideDate))
+	return filepath.Join(home, wrapperPrefix+asideID(target+name), name), nil
 }
 
 // openAside notes the directory before it makes it, so that no crash can hide it.
@@ -48,38 +83,26 @@ func (a *applier) openAside() error {
 	if err != nil {
 		return err
 	}
-	if all := a.keeper.Aside(); !slices.Contains(all, path) {
-		if err := save(a.keeper.file(asideFile), append(all, path)); err != nil {
-			return err
-		}
+	if err := addPath(a.keeper.file(asideFile), path); err != nil {
+		return err
 	}
-	root, err := a.hold(a.home.private(filepath.Base(path), true))
+	a.keeper.OnAside()
+	wrapper, err := a.hold(a.home.private(filepath.Base(filepath.Dir(path)), true))
+	if err != nil {
+		return err
+	}
+	root, err := a.hold(wrapper.make(filepath.Base(path)))
 	a.aside = &tree{root: root, create: true}
 	return err
 }
 
-// reopenAside continues in the directory of an interrupted run, which may have the owner of the data already.
+// reopenAside continues in the directory of an interrupted run.
 func (a *applier) reopenAside() error {
 	path, err := a.asidePath()
-	if err != nil || !slices.Contains(a.keeper.Aside(), path) {
+	if err != nil || !slices.Contains(a.keeper.paths(asideFile), path) {
 		return err
 	}
-	root, err := a.hold(a.home.sub(filepath.Base(path)))
-	if err != nil {
-		return unlessGone(err)
-	}
-	found, err := root.stat("")
-	if err != nil {
-		return err
-	}
-	data, err := a.target.root.stat("")
-	if err != nil {
-		return err
-	}
-	if found.user() == os.Geteuid() || found.user() == data.user() {
-		a.aside = &tree{root: root, create: true}
-	}
-	return nil
+	return a.openAside()
 }
 
 // finishDirAside gives the counterpart of a directory, if it has one, the attributes of that directory.

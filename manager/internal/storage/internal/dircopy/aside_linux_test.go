@@ -65,7 +65,7 @@ func TestADamagedRecordLosesNothing(t *testing.T) {
 	p := newPair(t)
 	p.sh(`echo 1 | tee a b`)
 	p.copy()
-	p.sh(`echo 2 >"$T/a"; truncate -s 9 "$B"/state/*.record`)
+	p.sh(`echo 2 >"$T/a"; truncate -s 9 "$B"/state/web/*.record`)
 	p.copyExactly("a=2")
 }
 
@@ -107,7 +107,7 @@ func TestCopyingBackWhatWasSetAsideKeepsTheDirectories(t *testing.T) {
 	before := p.sh(list)
 	p.sh(`rm -r gone; cd "$T"; echo 2 | tee html/deep/f gone/f`)
 	p.copy()
-	if after := p.sh(`cp -a '` + p.keeper.Aside()[0] + `'/. .; ` + list); after != before {
+	if after := p.sh(`cp -a '` + p.asidePaths()[0] + `'/. .; ` + list); after != before {
 		p.Errorf("the directories are now\n%s\nand were\n%s", after, before)
 	}
 	p.expectAside("gone/f=2", "html/deep/f=2")

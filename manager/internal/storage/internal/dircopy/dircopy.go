@@ -18,6 +18,10 @@ var (
 	ErrNoRsync = errors.New("copies need rsync 3.2.3 or later")
 	// ErrFull means that this standby lacks room.
 	ErrFull = errors.New("no room for the copy")
+	// ErrUnsettled means that the data is whole, but a later copy may set too much of it aside.
+	ErrUnsettled = errors.New("can't note that the app has the data now")
+	// ErrNoAside means that a node has not set aside what a user has named.
+	ErrNoAside = errors.New("there is no set-aside directory")
 )
 
 // Database is a database among the data. The zero value means none.

@@ -39,8 +39,18 @@ func (*Camera) Close()              {}
 // RemoveOldShadows has nothing to do.
 func RemoveOldShadows(string, []string) {}
 
+// Asides has no directories on this system.
+type Asides struct{}
+
+// NewAsides returns an empty list.
+func NewAsides(string, string) *Asides { return &Asides{} }
+
+func (*Asides) Hide() (bool, error)                        { return false, nil }
+func (*Asides) List(context.Context, bool) []appdata.Aside { return nil }
+func (*Asides) Remove(context.Context, string) error       { return ErrNoAside }
+
 // Keeper never has a copy on this system.
-type Keeper struct{}
+type Keeper struct{ OnAside func() }
 
 // Fetched does not occur on this system.
 type Fetched struct {
@@ -59,5 +69,4 @@ func (*Keeper) NoteLeftOut(Source) error                                        
 func (*Keeper) Recover() error                                                  { return nil }
 func (*Keeper) Settle(context.Context) error                                    { return nil }
 func (*Keeper) DropSpares(context.Context) error                                { return nil }
-func (*Keeper) Aside() []string                                                 { return nil }
 func (*Fetched) Commit(string, [][]byte) error                                  { return Check() }

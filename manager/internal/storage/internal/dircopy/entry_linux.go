@@ -25,7 +25,7 @@ const (
 	fresh                 // anything may change without a new ctime, because the clock has not ticked since
 	encrypted             // by its file system
 	shadowed              // an instant has it in its shadow
-	shelter               // a directory of the target that has a left-out file below it
+	shelter               // a directory of the target that has a left-out mount below it
 )
 
 func (v version) exists() bool        { return v.mode != 0 }

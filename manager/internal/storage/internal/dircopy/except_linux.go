@@ -1,6 +1,7 @@
 package dircopy
 
 // What does a standby do about the files that copy_except leaves out? They are in no list, so no commit touches them.
+// But if the holder lacks their directory, the commit sets it aside with them. Otherwise it would return with the next move.
 
 import (
 	"os"
@@ -30,10 +31,13 @@ func skipping(all ...appdata.Except) filter {
 	}
 }
 
-// skipAndShelter is the filter for the target. It notes the directories that must stay, even if the holder has removed them.
+// skipAndShelter is the filter for the target. It notes the directories that must stay for a mount, even if the holder has removed them.
 func (f *fetch) skipAndShelter(path string, v version, err error) bool {
 	if !isLeftOut(f.except, path, v, err) {
 		return false
+	}
+	if err == nil && !v.is(mounted) {
+		return true
 	}
 	for d, _ := split(path); d != top && !f.shelters[d]; d, _ = split(d) {
 		f.shelters[d] = true

@@ -40,13 +40,14 @@ func TestLeftOutFilesAreNeitherCopiedNorTouched(t *testing.T) {
 		p.request.Targets[0].Unique = false
 
 		p.sh(`rm -r d keep.log`)
-		p.copyAndList("a.log:2 cache/b:2 d/e/b.log:2")
+		p.copyAndList("a.log:2 cache/b:2", "d/e/b.log=2")
+		p.sh(`test ! -e "$T/d"`) // the app would find it after a move
 		if p.copy().changes[0].Files && !withInstants {
-			t.Error("a directory that stays for a left-out file makes work in each copy")
+			t.Error("left-out files make work in each copy")
 		}
 
-		p.sh(`echo 3 >d`) // a file needs the place of the directory
-		p.copyAndList("a.log:2 cache/b:2 d:3", "d/e/b.log=2")
+		p.sh(`mkdir "$T/d"; echo 2 >"$T/d/b.log"; echo 3 >d`) // a file needs the place of a directory
+		p.copyAndList("a.log:2 cache/b:2 d:3", "d/b.log=2")
 		p.sh(`rm -r cache; echo 3 >cache`)
 		p.copyAndList("a.log:2 cache:3 d:3", "cache/b=2")
 	}

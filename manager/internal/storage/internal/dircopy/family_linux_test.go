@@ -17,7 +17,7 @@ func TestADatabaseIsSetAsideAsAWhole(t *testing.T) {
 	p.request.Targets[0].Unique = true
 	p.copy()
 	p.expect(p.target, p.describe(p.source))
-	p.sh(`echo later | tee -a "$T/pg/conf" "$T/a.db"; cd "$B"/b/*.set-aside-*; cmp a.db "$S/a.db"; rm a.db; rmdir pg/empty`)
+	p.sh(`echo later | tee -a "$T/pg/conf" "$T/a.db"; cd "$B"/b/.regent-stamp-aside.*/*.set-aside-*; cmp a.db "$S/a.db"; rm a.db; rmdir pg/empty`)
 	p.expectAside("a.db-wal=2", "pg/PG_VERSION=1", "pg/base/1/PG_VERSION=1", "pg/base/1/table=2", "pg/conf=1")
 }
 
@@ -49,7 +49,7 @@ func TestLMDBAndBboltAreDatabases(t *testing.T) {
 		if got := p.copy().Database.Kind; got != tt.kind {
 			t.Errorf("the copy has %q, want %s", got, tt.kind)
 		}
-		p.sh(`rm "$B"/b/*.set-aside-*/` + tt.file)
+		p.sh(`rm "$B"/b/.regent-stamp-aside.*/*.set-aside-*/` + tt.file)
 		p.expectAside(tt.lock + "=1")
 	}
 }

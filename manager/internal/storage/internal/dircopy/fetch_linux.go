@@ -174,7 +174,7 @@ type fetch struct {
 	until            policy.Time
 	numericIDs       bool
 	except           appdata.Except
-	shelters         map[string]bool // the directories of the target that have a left-out file below them
+	shelters         map[string]bool // the directories of the target that have a left-out mount below them
 
 	lastList *recollection
 

@@ -4,6 +4,7 @@ package dircopy
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -260,7 +261,11 @@ func (t *take) flush(v *view, inode int64, isEnd bool) error {
 		return nil
 	}
 	t.unsynced = 0
-	_ = unix.SyncFileRange(fd, 0, 0, unix.SYNC_FILE_RANGE_WAIT_BEFORE|unix.SYNC_FILE_RANGE_WRITE) // a write reports the errors
+	// Only this call learns of a failed write, after which the shadow may differ from its sums.
+	err = unix.SyncFileRange(fd, 0, 0, unix.SYNC_FILE_RANGE_WAIT_BEFORE|unix.SYNC_FILE_RANGE_WRITE)
+	if err != nil && !errors.Is(err, errors.ErrUnsupported) {
+		return orFull(err)
+	}
 	if err := roomOf(v.store).admit(amount{bytes: 1}); err != nil {
 		return fmt.Errorf(noRoomText, quote(v.source.Path), err)
 	}

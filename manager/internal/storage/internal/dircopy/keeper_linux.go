@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -22,8 +23,10 @@ const (
 	asideFile   = "aside.json"   // the directories with files that were set aside
 )
 
-// Keeper is the standby's end for one app. Only Aside and NoteLeftOut may be called while another method runs.
+// Keeper is the standby's end for one app. Only NoteLeftOut may be called while another method runs.
 type Keeper struct {
+	OnAside func() // is called when a commit begins to set files aside; it must not block
+
 	app      policy.App
 	stateDir string
 	busy     chan struct{} // full while a call works; on a hanging disk, that outlasts the call
@@ -43,7 +46,7 @@ type Keeper struct {
 func NewKeeper(app policy.App, stateDir string) *Keeper {
 	return &Keeper{
 		app: app, stateDir: stateDir, busy: make(chan struct{}, 1),
-		patience: patience, spareLife: spareLife, interrupt: func() error { return nil },
+		patience: patience, spareLife: spareLife, interrupt: func() error { return nil }, OnAside: func() {},
 	}
 }
 
@@ -68,14 +71,13 @@ func save[T []string | [][]string | journal](path string, value T) error {
 	return disk.Replace(path, text)
 }
 
-// paths reads a file with paths. If it is damaged, directories are forgotten, but none is harmed.
-func (k *Keeper) paths(name string) (all []string) {
-	_, _ = disk.ReadJSON(k.file(name), &all)
+func (k *Keeper) paths(name string) []string { return readPaths(k.file(name)) }
+
+// readPaths reads a file with paths. If it is damaged, directories are forgotten, but none is harmed.
+func readPaths(file string) (all []string) {
+	_, _ = disk.ReadJSON(file, &all)
 	return all
 }
-
-// Aside returns the directories with files that were set aside, as long as they exist.
-func (k *Keeper) Aside() []string { return slices.DeleteFunc(k.paths(asideFile), disk.Missing) }
 
 // register notes a target before anything is made for it.
 func (k *Keeper) register(path string) error {
@@ -125,6 +127,7 @@ func (k *Keeper) DropSpares(ctx context.Context) error {
 }
 
 // Settle hands the targets over to the app. It completes a commit, and removes the work directories.
+// After [ErrUnsettled], the app may start.
 func (k *Keeper) Settle(ctx context.Context) error {
 	if disk.Missing(k.stateDir) {
 		return nil
@@ -138,14 +141,20 @@ func (k *Keeper) Settle(ctx context.Context) error {
 		if err := k.tidy(ctx, false); err != nil {
 			return err
 		}
+		var unsettled error
 		for _, path := range k.paths(targetsFile) {
 			l := k.listsOf(path)
 			if disk.Missing(string(l.record)) {
 				continue
 			}
-			// A failure must not stop the app. At worst, a later copy sets too much aside.
-			_ = os.Rename(string(l.record), string(l.former))
-			_ = disk.SyncDir(k.stateDir)
+			if err := os.Rename(string(l.record), string(l.former)); err != nil {
+				unsettled = err
+			} else if err := disk.SyncDir(k.stateDir); err != nil {
+				unsettled = err
+			}
+		}
+		if unsettled != nil {
+			return fmt.Errorf("%w: %w", ErrUnsettled, unsettled)
 		}
 		return nil
 	})

@@ -42,7 +42,7 @@ func (s *site) findObstacle(j journal, c change) error {
 			return about(name, errLocked)
 		}
 		if v.isDir() && name != top {
-			return about(name, errors.New("a directory has the name of the stamp. Remove it"))
+			return about(name, errors.New("a directory has the name of the stamp. Rename it"))
 		}
 	}
 	if !c.Files {
@@ -191,8 +191,11 @@ func (in *inspection) checkRoom(parent dir, e entry, now version) error {
 		return about("..", errLocked)
 	}
 	if path != in.last {
-		in.last = path
 		growth.inodes = int64(depthOf(e.path))
+		if in.last == "" {
+			growth.inodes++ // for the wrapper
+		}
+		in.last = path
 		growth.bytes += growth.inodes * blockSize
 	}
 	return in.claim(in.work, growth)

@@ -21,6 +21,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/internal/disk"
 	"github.com/regent/regent/internal/policy/appdata"
 )
 
@@ -54,7 +55,7 @@ func newPair(t testing.TB) *pair {
 	return p
 }
 
-func (p *pair) restart() { p.keeper = NewKeeper("web", p.base+"/state") }
+func (p *pair) restart() { p.keeper = NewKeeper("web", p.base+"/state/web") }
 
 func (p *pair) must(err error) {
 	p.Helper()
@@ -187,11 +188,18 @@ func (p *pair) expectFailure(text string) error {
 	return err
 }
 
+func (p *pair) asides() *Asides { return NewAsides(p.base+"/state", p.base+"/vault") }
+
+// asidePaths returns the directories that the commits have left, wherever they are.
+func (p *pair) asidePaths() []string {
+	return slices.DeleteFunc(p.keeper.paths(asideFile), disk.Missing)
+}
+
 // expectAside also removes the files, as their user would.
 func (p *pair) expectAside(want ...string) {
 	p.Helper()
 	var got []string
-	dirs := p.keeper.Aside()
+	dirs := p.asidePaths()
 	for _, root := range dirs {
 		p.must(filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 			if err == nil && !d.IsDir() {
@@ -202,6 +210,8 @@ func (p *pair) expectAside(want ...string) {
 		}))
 		p.must(os.RemoveAll(root))
 	}
+	_, err := p.asides().Hide() // removes the wrappers
+	p.must(err)
 	if !slices.Equal(got, want) || len(want) == 0 && len(dirs) > 0 {
 		p.Errorf("set aside in %q: %.40q, want %q", dirs, got, want)
 	}

@@ -150,7 +150,7 @@ func TestAFailoverGoesToAnInstantBesideANewerBlurredCopy(t *testing.T) {
 }
 
 func TestWhatTheCheckSaysAboutInstants(t *testing.T) {
-	const blur = "/srv/a. b keeps changing. Raise copy_pause"
+	const blur = "/srv/a. b keeps changing. Raise copy_pause, or leave it out with copy_except"
 	other := appdata.Caution{Searched: true}
 	db := appdata.Caution{Searched: true, Database: appdata.Database{Kind: "SQLite", Path: "/srv/db"}}
 	waits, uses := db, db
@@ -187,7 +187,7 @@ func TestWhatTheCheckSaysAboutInstants(t *testing.T) {
 				t.Errorf("%s: the level is %s", test.name, found.Level)
 			}
 		}
-		if Join(kinds, " ") != string(test.kind) || !strings.Contains(text, test.text) {
+		if Join(kinds, " ") != string(test.kind) || !strings.Contains(text, test.text) || strings.Contains(text, "copy_except") {
 			t.Errorf("%s: got %v: %s", test.name, kinds, text)
 		}
 	}

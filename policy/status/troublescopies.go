@@ -156,5 +156,6 @@ func splitBlur(blur string) (cause, wayOut string) {
 	if i < 0 {
 		return blur, "The node tries again by itself"
 	}
-	return blur[:i], blur[i+len(". "):]
+	// An owner of version 0.6.0 gives this advice even for a table.
+	return blur[:i], strings.NewReplacer(", or leave it out with copy_except", "", "leave it out with copy_except, or ", "").Replace(blur[i+len(". "):])
 }

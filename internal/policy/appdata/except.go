@@ -45,6 +45,7 @@ func (e Except) LeavesOut(file string, isDir bool) bool {
 
 // databaseLogs has the logs of PostgreSQL, of MariaDB and MySQL, and of LevelDB and its kind. The first group of each
 // pattern is the directory of the database. A name of eight digits is more likely a date.
+// Both ends of a copy must have the same table, so a further file belongs into layouts.
 var databaseLogs = []struct {
 	log  *regexp.Regexp
 	main string // a file that the database has in that directory
@@ -69,14 +70,20 @@ func (e Except) isLogOfDatabase(file string, isDir bool) bool {
 	return false
 }
 
-func (e Except) matches(file string, isDir bool) bool {
+func (e Except) matches(file string, isDir bool) bool { return e.Matching(file, isDir) != "" }
+
+// Matching returns the pattern that matches a path itself, or "". Unlike LeavesOut, it makes no exception for the log of a database.
+func (e Except) Matching(file string, isDir bool) string {
 	name := file[strings.LastIndexByte(file, '/')+1:]
 	for i := len(e.patterns) - 1; i >= 0; i-- { // the last match decides
 		if p := &e.patterns[i]; p.matches(file, name, isDir) {
-			return !p.Negated
+			if p.Negated {
+				return ""
+			}
+			return p.text
 		}
 	}
-	return false
+	return ""
 }
 
 // LeftOutParent returns the outermost directory above a file that is left out, or "".

@@ -47,7 +47,8 @@ type Copier struct {
 	holds    map[*hold]bool // the instances that may use the directories. While there is one, no attempt touches them
 	made     policy.Time    // changes with each commit, so that a Look follows
 	database appdata.Database
-	searched bool // database describes what the directories have now
+	searched bool      // database describes what the directories have now
+	found    databases // as the holder
 	instants instants
 	blur     string // see appdata.CopyReport
 	pause    policy.Duration

@@ -129,8 +129,9 @@ type fetching struct {
 	wanted           choice
 	end              offer
 	verdict          dircopy.Verdict
-	blur             string // why it is no instant
-	keeps            bool   // the standby prefers its last instant to a blurred copy
+	had              appdata.CopyReport // the standby's copy, if it has wished an instant
+	blur             string             // why it is no instant
+	keeps            bool               // the standby prefers its last instant to a blurred copy
 }
 
 // copy ends with a new instant if it can. Otherwise it keeps the last instant of a database, or commits a blurred copy.
@@ -238,7 +239,8 @@ func (a *attempt) fetch(ctx context.Context, tried policy.Time, isLastTry bool) 
 	if err != nil {
 		return got, err
 	}
-	if err := send(conn, request{App: a.app}); err != nil {
+	isBlurred := fetched.Blur != "" || r.Wish == nil && !appdata.AreFinal(begin.Stamps)
+	if err := send(conn, request{App: a.app, Blurred: isBlurred && fetched.Database == dircopy.Database{}}); err != nil {
 		return got, err
 	}
 	end, err := receiveOffer(conn, a.source.Holder)
@@ -262,7 +264,23 @@ func (a *attempt) fetch(ctx context.Context, tried policy.Time, isLastTry bool) 
 	default: // the next attempt wishes an instant, and finds the files in the stage
 		return got, errors.New("the app has started during the copy")
 	}
+	if end.Rewritten != "" {
+		a.presumeDatabase(&got)
+	}
 	return got, nil
+}
+
+// presumeDatabase treats a blurred copy with a file that is rewritten in place like that of a known database.
+func (a *attempt) presumeDatabase(got *fetching) {
+	got.Database = dircopy.Database{Kind: appdata.Presumed, Path: got.end.Rewritten}
+	a.mu.Lock()
+	caution := a.caution()
+	a.mu.Unlock()
+	caution.Database = appdata.Database(got.Database)
+	if caution.KeepsInstant(got.had, a.source.Round) {
+		a.noteDatabase(got.Database)
+		got.Fetched, got.keeps = nil, true
+	}
 }
 
 // wish adds the wish for an instant to a request.
@@ -281,7 +299,7 @@ func (a *attempt) wish(ctx context.Context, r *dircopy.Request, tried policy.Tim
 	// A standby without an instant commits what it gets, so that the next try has less to fetch.
 	r.OnlyInstant = keeps || own.Copy.Instant && !isLastTry
 	r.Heard = func(v dircopy.Verdict) error {
-		got.verdict, got.keeps = v, keeps
+		got.verdict, got.keeps, got.had = v, keeps, own.Copy
 		if v.At != 0 {
 			a.aimAt(v.At)
 		} else if keeps {
@@ -340,6 +358,13 @@ func (a *attempt) commit(ctx context.Context, got fetching) error {
 	if err := a.checkPackages(ctx); err != nil {
 		return err
 	}
+	// The note comes before a blurred copy, and goes only after a better one.
+	isAtRisk := got.blur != "" && got.Database != dircopy.Database{}
+	if isAtRisk {
+		if err := a.keeper.NoteDatabase(got.Database); err != nil {
+			return err
+		}
+	}
 	err := a.replace(func() error {
 		if ctx.Err() != nil {
 			return ctx.Err()
@@ -353,6 +378,9 @@ func (a *attempt) commit(ctx context.Context, got fetching) error {
 	})
 	if err != nil {
 		return err
+	}
+	if !isAtRisk {
+		_ = a.keeper.NoteDatabase(dircopy.Database{}) // an old note is only too careful
 	}
 	a.mu.Lock()
 	a.made, a.stuck = policy.TimeOf(time.Now()), nil
@@ -379,7 +407,7 @@ func (a *attempt) searchDatabase(ctx context.Context) {
 	if err != nil || report.Holds {
 		return
 	}
-	var found dircopy.Database
+	found := a.keeper.NotedDatabase()
 	for _, place := range own.Places {
 		if place.Info == nil || found.Kind != "" {
 			continue

@@ -42,6 +42,7 @@ func (c *Copies) sceneOf(ctx context.Context, head policy.App) (dircopy.Scene, e
 	scene := dircopy.Scene{App: c.writersOf(first.Group), Every: first.Every, PauseMax: first.PauseMax, InProcess: first.InProcess}
 	for _, app := range first.Group {
 		data := c.Of(app).present()
+		data.Except = c.Of(app).sparing(data.Except)
 		scene.Every = min(scene.Every, data.Every)
 		own, err := c.Stamps.See(ctx, app, data.Dirs)
 		if err != nil {

@@ -48,6 +48,7 @@ func (c *Copier) serve(ctx context.Context, conn net.Conn) error {
 	if begin.NumericIDs, err = data.KeepsNumbers(ctx); err != nil {
 		return refuse(conn, err)
 	}
+	data.Except = c.spareDatabases(ctx, data, places)
 	begin.Except = data.Except.Texts()
 	var camera *dircopy.Camera
 	if data.PauseMax > 0 {
@@ -82,11 +83,15 @@ func (c *Copier) serve(ctx context.Context, conn net.Conn) error {
 	if whyNot == nil {
 		end.Stamps, whyNot = appdata.Confirm(begin.Stamps, end.Stamps)
 	}
-	if _, err := receive[request](conn); err != nil { // the standby may need long to sync its disk
+	again, err := receive[request](conn) // the standby may need long to sync its disk
+	if err != nil {
 		return err
 	}
 	if whyNot != nil {
 		return refuse(conn, whyNot)
+	}
+	if again.Blurred {
+		end.Rewritten = c.findRewritten(ctx, data, places)
 	}
 	return send(conn, end)
 }

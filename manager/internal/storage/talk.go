@@ -19,6 +19,8 @@ import (
 
 type request struct {
 	App policy.App `json:"app"`
+
+	Blurred bool `json:"blurred,omitempty"` // in the second request: the standby has got no instant
 }
 
 type offer struct {
@@ -31,6 +33,8 @@ type offer struct {
 	Instants   bool `json:"instants,omitempty"`    // the holder answers a dircopy.Wish
 
 	Except []string `json:"except,omitempty"` // the holder decides, because the files of two nodes may differ
+
+	Rewritten string `json:"rewritten,omitempty"` // answers Blurred: a busy file that is rewritten in place
 }
 
 // coversOf returns the covers of the chosen directories.

@@ -32,9 +32,9 @@ var (
 	errLargeAttribute = errors.New("its extended attributes or its ACL are too large for this file system: ext4 holds 4 kB. " +
 		"Remove some on the owner, with setfattr -x or setfacl -b")
 	errOddAttribute = errors.New("this file system can't store one of its extended attributes, or its ACL. " +
-		"Remove that on the owner, or use ext4, XFS or Btrfs here")
+		"Remove that attribute on the owner, or use ext4, XFS or Btrfs here")
 	errTwoQuotas = errors.New("this hard link joins two project quotas of this machine. Remove one quota here, or the link on the owner")
-	errLongLink  = errors.New("this link is too long for this file system: XFS holds 1023 bytes. Shorten or remove it on the owner")
+	errLongLink  = errors.New("this link is too long for this file system: XFS holds 1023 bytes. Shorten it on the owner")
 )
 
 func fileIn(line string) string {

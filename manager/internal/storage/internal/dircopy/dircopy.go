@@ -30,6 +30,14 @@ type Database struct {
 	Path string // of the file that gives it away, including the data's directory
 }
 
+// Scope is what a [Search] covers.
+type Scope struct {
+	Paths     []string
+	Except    appdata.Except
+	Runs      bool // the app may write now, so it is worth watching its files for a moment
+	InProcess bool // see Scene
+}
+
 // Source is a directory of the holder.
 type Source struct {
 	Path    string

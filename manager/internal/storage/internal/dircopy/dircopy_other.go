@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/policy"
@@ -39,6 +40,12 @@ func (*Camera) Close()              {}
 // RemoveOldShadows has nothing to do.
 func RemoveOldShadows(string, []string) {}
 
+// Search finds nothing on this system.
+type Search struct{ Waited time.Duration }
+
+func (*Search) FindMatches(context.Context, Scope, func(appdata.Match)) {}
+func (*Search) FindRewritten(context.Context, Scope) string             { return "" }
+
 // Asides has no directories on this system.
 type Asides struct{}
 
@@ -66,6 +73,8 @@ func NewKeeper(policy.App, string) *Keeper { return &Keeper{} }
 func (*Keeper) Fetch(context.Context, io.ReadWriter, Request) (*Fetched, error) { return nil, Check() }
 func (*Keeper) Tidy(context.Context) error                                      { return nil }
 func (*Keeper) NoteLeftOut(Source) error                                        { return nil }
+func (*Keeper) NoteDatabase(Database) error                                     { return nil }
+func (*Keeper) NotedDatabase() Database                                         { return Database{} }
 func (*Keeper) Recover() error                                                  { return nil }
 func (*Keeper) Settle(context.Context) error                                    { return nil }
 func (*Keeper) DropSpares(context.Context) error                                { return nil }

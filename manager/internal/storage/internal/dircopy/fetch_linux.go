@@ -276,7 +276,7 @@ func (f *fetch) checkInstant() error {
 		return err
 	}
 	f.isInstant = false
-	f.blur = moved + " has changed between the instant and its transfer. If that goes on, leave it out with copy_except, or raise copy_bandwidth"
+	f.blur = moved + " has changed between the instant and its transfer. If that goes on, raise copy_bandwidth"
 	if f.onlyInstant {
 		return Blurred{f.blur}
 	}

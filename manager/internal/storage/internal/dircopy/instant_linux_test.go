@@ -278,7 +278,7 @@ func TestAWriterOutsideTheApp(t *testing.T) {
 		_, _ = db.WriteAt(number(n), int64(n))
 	})
 	for range 2 {
-		p.expectBlur("a program outside the app writes to", `/db"`, "copy_except")
+		p.expectBlur("a program outside the app writes to", `/db"`, "the same group")
 	}
 	if app.pauses.Load() != 2 {
 		t.Errorf("%d pauses, although two have shown that none can succeed", app.pauses.Load())

@@ -18,9 +18,10 @@ import (
 
 // The files in a keeper's directory, besides its lists.
 const (
-	targetsFile = "targets.json" // the paths that may have a work directory
-	journalFile = "commit.json"  // exists while a commit is under way
-	asideFile   = "aside.json"   // the directories with files that were set aside
+	targetsFile  = "targets.json"  // the paths that may have a work directory
+	journalFile  = "commit.json"   // exists while a commit is under way
+	asideFile    = "aside.json"    // the directories with files that were set aside
+	databaseFile = "database.json" // see NoteDatabase
 )
 
 // Keeper is the standby's end for one app. Only NoteLeftOut may be called while another method runs.
@@ -63,7 +64,7 @@ func (k *Keeper) alone(ctx context.Context, work func() error) error {
 	})
 }
 
-func save[T []string | [][]string | journal](path string, value T) error {
+func save[T []string | [][]string | journal | Database](path string, value T) error {
 	text, err := json.Marshal(value)
 	if err != nil {
 		return err
@@ -77,6 +78,24 @@ func (k *Keeper) paths(name string) []string { return readPaths(k.file(name)) }
 func readPaths(file string) (all []string) {
 	_, _ = disk.ReadJSON(file, &all)
 	return all
+}
+
+// NoteDatabase remembers the database in a blurred copy for the next boot, because FindDatabase knows only some formats.
+// The zero value removes the note.
+func (k *Keeper) NoteDatabase(db Database) error {
+	switch db {
+	case k.NotedDatabase():
+		return nil
+	case Database{}:
+		return os.Remove(k.file(databaseFile))
+	}
+	return save(k.file(databaseFile), db)
+}
+
+// NotedDatabase returns what NoteDatabase has got last.
+func (k *Keeper) NotedDatabase() (db Database) {
+	_, _ = disk.ReadJSON(k.file(databaseFile), &db) // the next copy repairs it
+	return db
 }
 
 // register notes a target before anything is made for it.

@@ -41,14 +41,14 @@ const (
 	scatteredFor = time.Minute
 )
 
+// No text advises copy_except. A file that keeps changing is most likely a part of a database, even if it looks like a log.
 const (
-	orExcept      = "or leave it out with copy_except"
-	tooLargeText  = "%s keeps changing, and its %.0f MB can't be read within the pause. Raise copy_pause, " + orExcept
-	outsiderText  = "a program outside the app writes to %s. Make it an app of the same group, with the key with, " + orExcept
-	noPauseText   = "%s keeps changing, and the app can't be paused: %v. Let the app write less often, " + orExcept
-	scatteredText = "files such as %s change in too many directories to be listed within the pause. Raise copy_pause, " + orExcept
-	slowText      = "%s keeps changing, and the pause has ended too soon. Raise copy_pause, " + orExcept
-	noRoomText    = "%s is busy, and the owner has %v. Free some space there, " + orExcept
+	tooLargeText  = "%s keeps changing, and its %.0f MB can't be read within the pause. Raise copy_pause"
+	outsiderText  = "a program outside the app writes to %s. Make it an app of the same group, with the key with"
+	noPauseText   = "%s keeps changing, and the app can't be paused: %v. Let the app write less often"
+	scatteredText = "files such as %s change in too many directories to be listed within the pause. Raise copy_pause"
+	slowText      = "%s keeps changing, and the pause has ended too soon. Raise copy_pause"
+	noRoomText    = "%s is busy, and the owner has %v. Free some space there"
 )
 
 var (

@@ -20,9 +20,9 @@ const (
 )
 
 var (
-	errMount   = errors.New("a mount point or a subvolume inside the data can't be copied. Mount it outside the data, or leave it out with copy_except")
-	errTooLong = fmt.Errorf("this path is too long to be copied: the limit is %d bytes. Shorten or remove it", pathMax)
-	errTooDeep = fmt.Errorf("this path is too deep to be copied: the limit is %d levels. Move it up, or remove it", depthMax)
+	errMount   = errors.New("a mount point or a subvolume inside the data can't be copied. Mount it outside the data, and add that place to data")
+	errTooLong = fmt.Errorf("this path is too long to be copied: the limit is %d bytes. Shorten it", pathMax)
+	errTooDeep = fmt.Errorf("this path is too deep to be copied: the limit is %d levels. Move it up", depthMax)
 )
 
 func depthOf(path string) int { return strings.Count(path, "/") + 1 }

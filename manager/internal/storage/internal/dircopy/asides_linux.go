@@ -146,10 +146,39 @@ func (a *Asides) hide(r resting) error {
 		}
 		r = wrapped
 	}
-	if err := home.shut(filepath.Base(r.outermost())); err != nil || r.index == "" {
+	name := filepath.Base(r.outermost())
+	if v, err := home.stat(name); err != nil || v.permissions() == unlistable && v.user() == os.Geteuid() {
 		return err
 	}
-	return a.moveToVault(home, r)
+	if err := home.shut(name); err != nil || r.index == "" {
+		return err
+	}
+	if err := a.moveToVault(home, r); err != nil || os.Geteuid() == 0 {
+		return err
+	}
+	return unlessGone(home.chmod(name, unlistable))
+}
+
+// unlistable is the mode of a wrapper that stays near the data, if the node is not root. The app has the same user then. It can't
+// learn the name in the wrapper, which has a time in milliseconds. But a person who has the path can still read the files.
+const unlistable = 0o300
+
+// chmod also works for a directory that its owner can't read.
+func (d dir) chmod(name string, mode uint32) error {
+	fd, err := d.open(name, unix.O_PATH|unix.O_DIRECTORY)
+	if err != nil {
+		return err
+	}
+	defer dir(fd).close()
+	return unix.Chmod(procPath(fd), mode)
+}
+
+// openWrapper makes a wrapper readable. The next Hide undoes that.
+func openWrapper(home dir, name string) (dir, error) {
+	if v, _ := home.stat(name); v.permissions() == unlistable {
+		_ = home.chmod(name, 0o700) // then the next line fails too
+	}
+	return home.sub(name)
 }
 
 // shut gives a directory to the node's user alone. The mode also masks each entry of an ACL.
@@ -256,7 +285,7 @@ func (a *Asides) sweep(r resting) {
 	}
 	defer home.close()
 	name := filepath.Base(r.outermost())
-	wrapper, err := home.sub(name)
+	wrapper, err := openWrapper(home, name)
 	if err != nil {
 		return
 	}
@@ -283,7 +312,7 @@ func (a *Asides) List(ctx context.Context, measureAnew bool) (list []appdata.Asi
 			size = measure(ctx, r.Path)
 		}
 		sizes[r.ID] = size
-		rooms[i], devices[i] = roomAt(r.outermost())
+		rooms[i], devices[i] = roomAt(filepath.Dir(r.outermost()))
 		totals[devices[i]] = totals[devices[i]].plus(size)
 	}
 	if ctx.Err() == nil {
@@ -325,7 +354,11 @@ func (a *Asides) Remove(ctx context.Context, id string) error {
 		return fmt.Errorf("%w with the ID %s", ErrNoAside, id)
 	}
 	r := all[i]
-	parent, err := resolve(filepath.Dir(r.Path), false)
+	parent, err := resolve(filepath.Dir(r.outermost()), false)
+	if err == nil && r.isWrapped {
+		defer parent.close()
+		parent, err = openWrapper(parent, filepath.Base(r.outermost()))
+	}
 	if err != nil {
 		return about(r.Path, err)
 	}

@@ -120,3 +120,25 @@ func TestADirectoryStaysInPlaceWhileACommitFillsIt(t *testing.T) {
 		t.Error("Hide has not asked for another call")
 	}
 }
+
+func TestAnAppOfTheNodesUserCannotListWhatStaysNearTheData(t *testing.T) {
+	if os.Geteuid() == 0 {
+		t.Skip("no mode stops root")
+	}
+	t.Parallel()
+	p := newPair(t)
+	p.setOneFileAside()
+	asides := NewAsides(p.base+"/state", p.base+"/missing/vault")
+	for range 2 {
+		_, err := asides.Hide()
+		p.must(err)
+	}
+	got := asides.List(t.Context(), true)[0]
+	if names, err := os.ReadDir(filepath.Dir(got.Path)); err == nil || got.Files != 1 {
+		t.Errorf("got %+v, and the wrapper shows %v", got, names)
+	}
+	p.must(asides.Remove(t.Context(), got.ID))
+	if beside := p.sh(`ls -A "$B/b"`); beside != filepath.Base(p.target) {
+		t.Errorf("beside the data is: %s", beside)
+	}
+}

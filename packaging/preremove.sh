@@ -7,4 +7,5 @@ if [ -d /run/systemd/system ]; then
 else
 	rm -f /etc/systemd/system/multi-user.target.wants/regent.service /etc/systemd/system/multi-user.target.wants/regent-notify.service
 fi
-regent release --all
+# The units stay blocked, because an enabled one would start as a second instance. This line only tells how to go on.
+regent release --all --keep-blocked || true

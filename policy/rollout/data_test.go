@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/regent/regent/internal/policy/standby"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -38,6 +39,25 @@ func TestARenamedAppNeedsCompleteCopies(t *testing.T) {
 		s.doc.Apps[0].Candidates = []status.Candidate{{Node: "b@h", Standing: status.StandingPriority, Incomplete: incomplete}}
 		if _, refusals := Decide(&s.doc, s.nodes(t)); (len(refusals) > 0) != incomplete {
 			t.Errorf("with an incomplete copy %t: got %+v", incomplete, refusals)
+		}
+	}
+}
+
+func TestARemovalNamesTheNodeWithTheData(t *testing.T) {
+	for name, change := range map[string]func(*status.App){
+		"it runs there": func(a *status.App) { a.Node = "b@h" },
+		"it waits":      func(a *status.App) { a.Node, a.DataOn = "", "b@h" },
+		"it is stopped": func(a *status.App) {
+			a.Node, a.Candidates = "", []status.Candidate{{Node: "a@h", LastRan: 1}, {Node: "b@h", LastRan: 2}, {Node: "c@h"}}
+		},
+	} {
+		s := newScene()
+		s.files = [3]string{"lease: 3s", "lease: 3s", "lease: 3s"}
+		s.doc.Apps[0].What = &standby.What{Data: []string{"/srv/rows"}}
+		change(&s.doc.Apps[0])
+		plan, refusals := Decide(&s.doc, s.nodes(t))
+		if !strings.Contains(strings.Join(plan.Notes, "\n"), "the current data of db stays on b@h") {
+			t.Errorf("%s: got %q and %+v", name, plan.Notes, refusals)
 		}
 	}
 }

@@ -195,9 +195,35 @@ func (p *planner) noteNodes() {
 		}
 	}
 	p.noteCopies()
+	p.noteDataOfRemoved()
 	for _, unit := range collect(p.nodes, func(n Node) []string { return n.Unreleased }) {
 		p.note("on %s, %s", join(p.where(func(n Node) bool { return slices.Contains(n.Unreleased, unit) })), config.UnreleasedText(unit))
 	}
+}
+
+// noteDataOfRemoved names the machine on which a person may go on with an app that leaves the files.
+func (p *planner) noteDataOfRemoved() {
+	for _, app := range collect(p.nodes, func(n Node) []policy.App { return n.Dropped }) {
+		a := p.status(app)
+		stays := p.where(func(n Node) bool { return n.defines(app) }) != nil
+		if stays || a.What == nil || len(a.What.Data) == 0 {
+			continue
+		}
+		if holder := holderOf(a); holder != "" {
+			p.note("the current data of %s stays on %s. The other machines may have only older copies", app, holder)
+		}
+	}
+}
+
+// holderOf returns the node with the current data of an app, or "" if the app has never run.
+func holderOf(a *status.App) node.Name {
+	var last status.Candidate
+	for _, c := range a.Candidates {
+		if c.LastRan > last.LastRan {
+			last = c
+		}
+	}
+	return cmp.Or(a.DataOn, a.Node, last.Node)
 }
 
 // noteBehind names the nodes that have missed an apply, and that this plan does not bring up to date.

@@ -68,6 +68,8 @@ type Reloader struct {
 	stopped []stoppedUnit // see remarkUnstarted
 	applies atomic.Int32  // see expectStart
 
+	notes unitNotes
+
 	reception reception
 	rechecks  rechecks
 
@@ -264,7 +266,8 @@ func (r *Reloader) apply(ctx context.Context, c, from *config.Config, everywhere
 	}
 	r.tell(r.describe(c, nil))
 	return plan.Changes, func() error {
-		defer r.Agent.AwaitStatus(ctx) // the caller looks for the remarks of the keepers
+		defer func() { async.ReceiveWithin(ctx, async.Go(r.noteOwners), readFileMax) }() // a release may follow at once
+		defer r.Agent.AwaitStatus(ctx)                                                   // the caller looks for the remarks of the keepers
 		defer awaitStorage(ctx)
 		return cmp.Or(restarted(), awaitAdoptions(ctx, keepers))
 	}, nil
@@ -400,6 +403,7 @@ func stampOf(c *config.Config, cookie string) (stamp string) {
 // WatchFiles keeps the state machine informed about the files on disk, and about the units that they leave stopped, until ctx ends.
 func (r *Reloader) WatchFiles(ctx context.Context) {
 	go r.watchUnits(ctx)
+	go r.watchOwners(ctx)
 	go r.noteBoot(ctx)
 	r.mu.Lock()
 	r.tell(r.describe(nil, nil)) // the node must know its hashes before it asks for an app, and the files may be slow

@@ -88,7 +88,7 @@ func (a *Runners) keepUnits() {
 	}
 	for unit, old := range a.units {
 		if old.end(); kept[unit].end == nil {
-			a.Log.Info("no app has this unit any longer, and it stays stopped", "unit", unit, "hint", "to run it without regent, run: regent release "+unit)
+			a.Log.Info("no app has this unit any longer, and it stays stopped", "unit", unit, "hint", "to give it back to systemd, and to see where its data is, run: regent release "+unit)
 		}
 		a.Remark(machine.Remarked{App: old.app, Kind: status.RemarkMount})
 		a.Remark(machine.Remarked{App: old.app, Kind: status.RemarkContainer})

@@ -21,9 +21,17 @@ const (
 	inputDir systemd.File    = ".d" // see Input
 	sentry   systemd.AuxUnit = "sentry.service"
 
+	freeCommand = "docker compose up --detach" // it replaces the containers, and the new ones have no gate
+
+	// A blocked start logs the comments.
 	// With default dependencies, a shutdown would stop the slices, and send SIGTERM to all processes of the containers.
-	parentFormat = "# regent decides when this Compose project runs. To undo that, run: regent release %s\n[Unit]\nDefaultDependencies=no\n"
-	sliceFormat  = parentFormat + "StopWhenUnneeded=yes\nAssertPathExists=%s\n"
+	parentFormat = `# regent lets the containers of %s start only as an app, because they must run on one machine at a time.
+# To run them without regent, remove their app from the cluster, and choose the one machine with the current data.
+# Only there, run in the project's directory: ` + freeCommand + `
+[Unit]
+DefaultDependencies=no
+`
+	sliceFormat = parentFormat + "StopWhenUnneeded=yes\nAssertPathExists=%s\n"
 
 	// The paths are in variables, so that "pkill -f regent" spares the sentry. cgroup.kill came with Linux 5.14.
 	sentryScript = `cd "$SLICE" || exit; ` + systemd.Flock + ` --shared 0 <"$GATE"; echo 0 >cgroup.max.descendants; ` +
@@ -32,9 +40,7 @@ const (
 
 func sliceFileOf(name string) string { return filepath.Join(systemd.UnitsDir, systemd.SliceOf(name)) }
 
-func parentDropInOf(name string) string {
-	return filepath.Join(systemd.UnitsDir, "regent.slice.d", name+".conf")
-}
+func parentDropInOf(name string) string { return systemd.ParentDropInOf(name) }
 
 // Kept returns the projects of this machine that have a gate.
 func Kept() []string {
@@ -57,22 +63,32 @@ func (p App) isTaken() bool { return !disk.Missing(parentDropInOf(p.name)) }
 
 // installGate writes the files of the slice, and makes systemd read them.
 func (p App) installGate(ctx context.Context) error {
-	changed := false
-	for path, text := range map[string]string{
-		parentDropInOf(p.name): fmt.Sprintf(parentFormat, p.name),
-		sliceFileOf(p.name):    fmt.Sprintf(sliceFormat, p.name, systemd.Condition.Of(p.name)),
-	} {
-		if old, _ := os.ReadFile(path); string(old) != text {
-			changed = true
-			if err := cmp.Or(os.MkdirAll(filepath.Dir(path), 0o755), disk.WriteSynced(path, []byte(text)), os.Chmod(path, 0o644)); err != nil {
-				return err
-			}
-		}
-	}
-	if !changed {
-		return nil
+	changed, err := writeGate(p.name)
+	if err != nil || !changed {
+		return err
 	}
 	return systemd.With(ctx, p.spec.Slice, systemd.WorkMax, systemd.Conn.Reload)
+}
+
+func writeGate(name string) (changed bool, _ error) {
+	changed, _ = systemd.InstallExplainer() // the gate matters more, and works without it
+	for path, text := range map[string]string{
+		parentDropInOf(name): fmt.Sprintf(parentFormat, name),
+		sliceFileOf(name):    fmt.Sprintf(sliceFormat, name, systemd.Condition.Of(name)) + systemd.WantExplainer(name),
+	} {
+		isNew, err := systemd.InstallFile(path, text)
+		if err != nil {
+			return changed, err
+		}
+		changed = changed || isNew
+	}
+	return changed, nil
+}
+
+// KeepBlocked brings the gate of an earlier version up to date. It returns the command that runs the project without regent.
+func KeepBlocked(name string) (free string, changed bool, _ error) {
+	changed, err := writeGate(name)
+	return freeCommand, changed, err
 }
 
 // closeGate kills what is left in the slice, and stops the slice.
@@ -113,7 +129,8 @@ func (p App) openGate(ctx context.Context) error {
 	})
 }
 
-// Release removes the gate. It leaves the containers and their volumes alone. The next "compose up" replaces the containers.
+// Release removes the gate. It leaves the containers and their volumes alone. They have no restart policy, so Docker does not
+// start them. The next "compose up" replaces them.
 func Release(ctx context.Context, name string) error {
 	used, err := systemd.LockUnused(name)
 	if err != nil {
@@ -134,6 +151,7 @@ func Release(ctx context.Context, name string) error {
 		_ = os.Remove(path) // a directory stays if it has other files
 	}
 	systemd.RemoveFilesDir()
+	systemd.RemoveExplainer()
 	if err != nil || !hasSystemd {
 		return err
 	}

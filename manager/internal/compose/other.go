@@ -25,3 +25,5 @@ func reportOf(string) string { return "" }
 func Kept() []string { return nil }
 
 func Release(context.Context, string) error { return systemd.CheckMachine() }
+
+func KeepBlocked(string) (string, bool, error) { return "", false, systemd.CheckMachine() }

@@ -2,7 +2,10 @@
 
 package systemd
 
-import "os"
+import (
+	"context"
+	"os"
+)
 
 func Stir(*os.Process) {}
 
@@ -11,3 +14,7 @@ func StirOnChange(string, *os.Process, <-chan struct{}) {}
 func CheckMachine() error { return errNoSystemd }
 
 func MayBeInUse(string) bool { return false }
+
+func LockUnused(string) (*os.File, error) { return nil, errNoSystemd }
+
+func ReloadIfRunning(context.Context) error { return nil }

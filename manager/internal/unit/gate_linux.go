@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
-	"github.com/regent/regent/internal/disk"
 	"github.com/regent/regent/internal/procinfo"
 	"github.com/regent/regent/manager/internal/systemd"
 	"github.com/regent/regent/manager/run/samehost"
@@ -16,10 +16,12 @@ import (
 const (
 	skipCode = "254" // the highest exit code after which systemd skips a start, unless SuccessExitStatus lists it
 
-	// flock succeeds only if it can't get a shared lock. The last file is the bolt.
-	dropInFormat = `# regent decides when this unit runs. To undo that, run: regent release %[1]s
+	// A blocked start logs the comments. flock succeeds only if it can't get a shared lock. The last file is the bolt.
+	dropInFormat = `# regent lets %[1]s start only as an app, because it must run on one machine at a time.
+# To run it without regent, remove its app from the cluster, and choose the one machine with the current data.
+# Only there, run as root: %[6]s
 [Service]
-ExecCondition=+/bin/sh -c 'test ! -e %[5]s && ` + systemd.Flock + ` --shared --nonblock --conflict-exit-code 0 %[2]s /bin/false || exit ` + skipCode + `'
+ExecCondition=+/bin/sh -c 'test ! -e %[5]s && ` + systemd.Flock + ` --shared --nonblock --conflict-exit-code 0 %[2]s /bin/false 2>/dev/null || { %[7]s; exit ` + skipCode + `; }'
 Slice=%[3]s
 Restart=no
 EnvironmentFile=-%[4]s
@@ -33,8 +35,29 @@ const (
 	earlierWork systemd.File = ".ran"  // see checkEarlierWork
 )
 
-func dropInOf(name string) string {
-	return filepath.Join(systemd.UnitsDir, name+".d", "zz-regent.conf")
+func dropInOf(name string) string { return systemd.DropInOf(name) }
+
+// freeCommand returns the shell line that removes the gate. It needs no regent.
+func freeCommand(name string) string {
+	return "rm " + strings.ReplaceAll(dropInOf(name), `\`, `\\`) + " && systemctl daemon-reload"
+}
+
+// gate says which parts a drop-in has.
+type gate struct{ isJob, hasCondition bool }
+
+// write installs the files of the gate. The caller makes systemd read them.
+func (g gate) write(name string) (changed bool, err error) {
+	text := fmt.Sprintf(dropInFormat, name, systemd.Gate.Of(name), systemd.SliceOf(name), systemd.Variables.Of(name), bolt.Of(name),
+		freeCommand(name), systemd.ExplainBlock("%n"))
+	if g.isJob {
+		text += fmt.Sprintf(onceFormat, systemd.Condition.Of(name)) + fmt.Sprintf(markFormat, procinfo.MarkOf(name))
+	}
+	if g.hasCondition {
+		text += fmt.Sprintf(conditionFormat, systemd.Condition.Of(name)) + systemd.WantExplainer(name)
+		changed, _ = systemd.InstallExplainer() // the gate matters more, and works without it
+	}
+	gateChanged, err := systemd.InstallFile(dropInOf(name), text)
+	return changed || gateChanged, err
 }
 
 func errNoGate(name string) error {
@@ -47,21 +70,11 @@ func (s service) installGate(isJob bool) (state, error) {
 	if err != nil || st.load == "loaded" && st.refusal(s.Name, isJob) != nil { // a missing unit gets a gate, because its installation starts it
 		return st, cmp.Or(err, st.refusal(s.Name, isJob))
 	}
-	path, text := dropInOf(s.Name), fmt.Sprintf(dropInFormat, s.Name, systemd.Gate.Of(s.Name), systemd.SliceOf(s.Name), systemd.Variables.Of(s.Name), bolt.Of(s.Name))
-	if isJob {
-		text += fmt.Sprintf(onceFormat, systemd.Condition.Of(s.Name)) + fmt.Sprintf(markFormat, procinfo.MarkOf(s.Name))
+	changed, err := gate{isJob: isJob, hasCondition: isJob || st.isOneshot() || st.load != "loaded"}.write(s.Name)
+	if err != nil {
+		return st, err
 	}
-	if isJob || st.isOneshot() || st.load != "loaded" {
-		text += fmt.Sprintf(conditionFormat, systemd.Condition.Of(s.Name))
-	}
-	old, _ := os.ReadFile(path)
-	if string(old) != text {
-		_ = os.Mkdir(filepath.Dir(path), 0o755)
-		if err := cmp.Or(disk.WriteSynced(path, []byte(text)), os.Chmod(path, 0o644)); err != nil {
-			return st, err
-		}
-	}
-	if st.load == "loaded" && (string(old) != text || !st.gated && st.outdated) {
+	if st.load == "loaded" && (changed || !st.gated && st.outdated) {
 		if err = s.Reload(); err == nil {
 			st, err = s.state()
 		}
@@ -79,7 +92,7 @@ func Kept() []string {
 	return names
 }
 
-// Release gives a unit back to systemd. It works without a running systemd, too.
+// Release removes the gate of a unit. It works without a running systemd, too.
 func Release(ctx context.Context, name string) error {
 	used, err := systemd.LockUnused(name)
 	if err != nil {
@@ -100,6 +113,7 @@ func Release(ctx context.Context, name string) error {
 		_ = os.Remove(path) // a directory stays if it has other files
 	}
 	systemd.RemoveFilesDir()
+	systemd.RemoveExplainer()
 	if err != nil || systemd.CheckMachine() != nil {
 		return err
 	}

@@ -27,7 +27,11 @@ func Kept() []string { return nil }
 
 func Release(context.Context, string) error { return systemd.CheckMachine() }
 
-func BootWarning(context.Context, string) string { return "" }
+func KeepBlocked(string) (string, bool, error) { return "", false, systemd.CheckMachine() }
+
+func Disable(context.Context, string) ([]string, error) { return nil, systemd.CheckMachine() }
+
+func HaltBound(string) {}
 
 func Interruption(string) string { return "" }
 

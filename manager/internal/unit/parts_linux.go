@@ -70,7 +70,7 @@ func (s service) missingParts(p parts) error {
 	}
 	startsService := func() bool {
 		return slices.ContainsFunc(p.pulls, func(name string) bool {
-			if !strings.HasSuffix(name, ".service") {
+			if !strings.HasSuffix(name, ".service") || strings.HasPrefix(name, systemd.ExplainerPrefix) {
 				return false
 			}
 			g, _ := s.Other(name).Glance()

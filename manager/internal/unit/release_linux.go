@@ -1,5 +1,7 @@
 package unit
 
+// How does a unit leave regent without a second instance? Its gate stays, unless only a person can start the unit afterwards.
+
 import (
 	"context"
 	"fmt"
@@ -11,34 +13,71 @@ import (
 	"github.com/regent/regent/manager/internal/systemd"
 )
 
-// BootWarning returns the lines that tell a person that a released unit can start by itself, or "" if nothing starts it.
-// Only that person knows whether the unit should run on this machine, so a release disables nothing.
-func BootWarning(ctx context.Context, name string) string {
-	var all map[string]any
-	err := systemd.CheckMachine()
-	if err == nil {
-		err = withService(ctx, name, systemd.WorkMax, func(s service) (err error) {
-			all, err = s.Other(name).Properties()
-			return err
-		})
+// KeepBlocked brings the gate of an earlier version up to date, so that a blocked start says how to free the unit.
+// It returns that command. The caller makes systemd read a changed gate.
+func KeepBlocked(name string) (free string, changed bool, _ error) {
+	old, err := os.ReadFile(dropInOf(name))
+	if err != nil {
+		return "", false, err
 	}
-	how := ""
-	switch starters := startersOf(all); {
-	case err != nil:
-		how = ", if it is enabled or another unit needs it"
-	case systemd.Property[string](all, "LoadState") == "masked":
-		return ""
-	case len(starters) > 0:
-		how = ", through " + strings.Join(starters, ", ")
-	case systemd.Property[string](all, "UnitFileState") != "enabled": // systemd may not have loaded the target of an enabled unit
-		return ""
+	g := gate{
+		isJob:        strings.Contains(string(old), fmt.Sprintf(onceFormat, systemd.Condition.Of(name))),
+		hasCondition: strings.Contains(string(old), systemd.Condition.Of(name)),
 	}
-	return fmt.Sprintf("Warning: %s can start by itself, for example at the next boot%s.\n"+
-		"If another machine runs it too, there are two instances. To prevent that, run as root: %s\n", name, how, maskCommand(name))
+	changed, err = g.write(name)
+	return freeCommand(name), changed, err
 }
 
-// startersOf returns what can start a unit with these properties. That includes the dependencies that generators have added.
-func startersOf(all map[string]any) (starters []string) {
+// Disable makes sure that only a person can start the unit. If something else still could, it returns that.
+// In case of doubt it returns an error.
+func Disable(ctx context.Context, name string) (starters []string, _ error) {
+	if err := systemd.CheckMachine(); err != nil {
+		return nil, err
+	}
+	err := withService(ctx, name, systemd.WorkMax, func(s service) (err error) {
+		if starters, err = s.starters(); err != nil {
+			return err
+		}
+		// A unit that stays blocked also stays enabled, so that it is as before once a person frees it.
+		starters = slices.DeleteFunc(starters, func(starter string) bool { return isEnabledFor(starter, name) })
+		if len(starters) > 0 {
+			return nil
+		}
+		links, _ := filepath.Glob(linkOf("*", name))
+		for _, link := range links {
+			if err := os.Remove(link); err != nil {
+				return err
+			}
+		}
+		starters, err = s.starters() // a unit may name it too
+		return err
+	})
+	return starters, err
+}
+
+// linkOf returns the pattern of the links that "systemctl enable" makes. That command could also remove them, but it would
+// disable other units too, and unlink a unit whose file is elsewhere.
+func linkOf(starter, name string) string {
+	return filepath.Join(systemd.UnitsDir, starter+".*s", name) // wants, requires or upholds
+}
+
+func isEnabledFor(starter, name string) bool {
+	links, _ := filepath.Glob(linkOf(starter, name))
+	return len(links) > 0
+}
+
+// starters returns what can start the unit. That includes the dependencies that generators add.
+func (s service) starters() (starters []string, _ error) {
+	if err := s.Reload(); err != nil { // systemd may not know the latest files
+		return nil, err
+	}
+	all, err := s.Properties()
+	if err != nil {
+		return nil, err
+	}
+	if systemd.Property[string](all, "LoadState") == "not-found" {
+		return []string{"the installation of its package"}, nil
+	}
 	for _, relation := range []string{"WantedBy", "RequiredBy", "BoundBy", "UpheldBy", "TriggeredBy", "OnFailureOf", "OnSuccessOf"} {
 		starters = append(starters, systemd.Property[[]string](all, relation)...)
 	}
@@ -46,14 +85,5 @@ func startersOf(all map[string]any) (starters []string) {
 		starters = append(starters, "D-Bus")
 	}
 	slices.Sort(starters)
-	return slices.Compact(starters)
-}
-
-// maskCommand returns a shell line that prevents every start. "systemctl disable" does not help against a generator or another unit.
-func maskCommand(name string) string {
-	word := strings.ReplaceAll(name, `\`, `\\`)
-	if _, err := os.Lstat(filepath.Join(systemd.UnitsDir, name)); err == nil { // the mask needs this path
-		return fmt.Sprintf("mv %s %[1]s.off && systemctl mask %s", filepath.Join(systemd.UnitsDir, word), word)
-	}
-	return "systemctl mask " + word
+	return slices.Compact(starters), nil
 }

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/regent/regent/internal/unitnote"
 	"github.com/regent/regent/manager/internal/compose"
 	"github.com/regent/regent/manager/internal/systemd"
 	"github.com/regent/regent/manager/internal/unit"
@@ -67,13 +68,48 @@ func UnitIsOneshot(name string, hurry bool) bool {
 // KeptUnits returns the units and Compose projects of this machine that regent has taken from systemd.
 func KeptUnits() []string { return append(unit.Kept(), compose.Kept()...) }
 
-// ReleaseUnit gives such a unit or project back to systemd.
+// ReleaseUnit removes the gate of such a unit or project, whatever may start it then. See DisableUnit.
 func ReleaseUnit(ctx context.Context, name string) error {
+	release := unit.Release
 	if compose.IsName(name) {
-		return compose.Release(ctx, name)
+		release = compose.Release
 	}
-	return unit.Release(ctx, name)
+	if err := release(ctx, name); err != nil {
+		return err
+	}
+	unitnote.Remove(name)
+	return nil
 }
 
-// BootWarning returns lines that warn if a released unit can start by itself, or "".
-func BootWarning(ctx context.Context, name string) string { return unit.BootWarning(ctx, name) }
+// DisableUnit makes sure that only a person can start such a unit or project after ReleaseUnit. If something else
+// still could, it returns that.
+func DisableUnit(ctx context.Context, name string) (starters []string, _ error) {
+	if compose.IsName(name) { // its containers have no restart policy
+		return nil, nil
+	}
+	return unit.Disable(ctx, name)
+}
+
+// KeepUnitBlocked leaves such a unit or project behind a gate that needs no regent. It returns the command that frees it.
+// It fails if a node has the unit or project.
+func KeepUnitBlocked(ctx context.Context, name string) (free string, _ error) {
+	used, err := systemd.LockUnused(name)
+	if err != nil {
+		return "", err
+	}
+	defer func() { _ = used.Close() }()
+	keep := unit.KeepBlocked
+	if compose.IsName(name) {
+		keep = compose.KeepBlocked
+	}
+	free, changed, err := keep(name)
+	if err != nil || !changed {
+		return free, err
+	}
+	return free, systemd.ReloadIfRunning(ctx)
+}
+
+// BootWarning returns "".
+//
+// Deprecated: DisableUnit returns what can start a unit.
+func BootWarning(context.Context, string) string { return "" }

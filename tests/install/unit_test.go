@@ -91,9 +91,10 @@ var unitFaults = []fault{
 	{"reboot", false, func(t *testing.T, c *cluster) {
 		c.a.reboot(t, func() { _, _ = c.a.try("sudo systemctl reboot") }, func() { c.runsOn(t, c.b, c.c) })
 	}},
+	{"bound units", true, withBoundUnits},
 	{"a standby boots", true, func(t *testing.T, c *cluster) {
 		c.c.reboot(t, func() { c.c.signal(t, syscall.SIGKILL) }, func() {})
-		c.c.awaits(t, "sudo journalctl -u nginx", "Skipped due to 'exec-condition'")
+		c.c.awaits(t, "sudo journalctl -u nginx", "run as root: rm /etc/systemd/system/nginx.service.d/zz-regent.conf")
 	}},
 	{"restart and upgrade of the unit", true, func(t *testing.T, c *cluster) {
 		for _, m := range []*machine{c.b, c.a} {
@@ -169,7 +170,7 @@ func TestNginx(t *testing.T) {
 		t.Error("nginx runs after regent stop")
 	}
 	c.c.run(t, "sudo systemctl stop regent\n"+recipe(t, "regent release")+"sudo systemctl start nginx; sudo systemctl is-active nginx; sudo systemctl stop nginx")
-	c.a.asRoot(t, "dpkg --purge regent; systemctl start nginx")
+	c.a.asRoot(t, "systemctl stop regent\n"+recipe(t, "regent release")+"dpkg --purge regent; systemctl start nginx")
 	equal(t, "the cgroup of nginx", c.a.run(t, "sudo systemctl show nginx --value -p ControlGroup"), "/system.slice/nginx.service")
 	equal(t, "files that are left", c.a.run(t, "sudo find /etc/systemd /run -name '*regent*' ! -name '*.slice'"), "")
 }

@@ -116,6 +116,7 @@ var messages = map[string]string{
 	"file of the demo's app": "cmd/regent/demo entry",
 	"file of the server":     "embedded marker",
 	"file of the state":      "manager/internal/datadir stateDoc",
+	"file of a unit's note":  "internal/policy/leaving Note",
 
 	"warden of a candidate, input":  "manager/run/foreground message",
 	"warden of a candidate, output": "manager/run/foreground report",

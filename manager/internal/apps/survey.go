@@ -10,6 +10,7 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/unitnote"
 	"github.com/regent/regent/manager/internal/systemd"
 	"github.com/regent/regent/manager/run/osproc"
 	"github.com/regent/regent/policy"
@@ -96,7 +97,7 @@ func (r *Reloader) watchUnits(ctx context.Context) {
 		if used == seen && len(left) == 0 {
 			continue
 		}
-		now := r.unreleased(used)
+		now := slices.DeleteFunc(r.unreleased(used), unitnote.IsReleased) // a release may leave a unit blocked
 		if !slices.Equal(now, left) {
 			remark := machine.Remarked{Kind: status.RemarkUnreleased}
 			if len(now) > 0 {

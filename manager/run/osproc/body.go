@@ -185,6 +185,11 @@ func (b unitBody) sealed() samehost.Unit {
 
 func (b unitBody) start(i *run.Instance, c *child, call execCall, detach func() bool) error {
 	detach()
+	context.AfterFunc(i.Ending(), func() {
+		if b.Kind == DaemonUnit && i.Killed() != nil { // systemd passes a stop on by itself
+			unit.HaltBound(b.Unit)
+		}
+	})
 	stopping := func() string { return unit.Stopping(context.Background(), b.Unit) }
 	return b.startStandIn(i, c, call, stopping, func() string {
 		why := unit.Interruption(b.Unit)

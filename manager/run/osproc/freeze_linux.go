@@ -87,7 +87,7 @@ func (f unitFreezer) Check() error {
 
 func (f unitFreezer) Processes() []int { return icebox.Box(f.Slice).Processes() }
 
-func (f unitFreezer) Deputize(ctx context.Context) error { return unit.FeedWatchdog(ctx, f.name) }
+func (f unitFreezer) Deputize(ctx context.Context) error { return unit.Deputize(ctx, f.name) }
 
 func (f unitFreezer) Thaw() error {
 	unit.Unbolt(f.name)

@@ -2,16 +2,17 @@
 
 package procinfo
 
-import "context"
+// Release does nothing: this system has no marks.
+func (Mark) Release() {}
 
-// Fetch does nothing: this system has no cgroups.
-func (Mark) Fetch(string) (bool, error) { return false, nil }
+// Set does nothing.
+func (Mark) Set() {}
 
-// Follow does nothing.
-func (Mark) Follow(context.Context, string, func(error)) {}
+// ReleaseMarksBelow does nothing.
+func ReleaseMarksBelow(string) {}
 
-// End does nothing.
-func (Mark) End(func(pid int)) {}
+// FetchLogins finds nothing.
+func FetchLogins(string) bool { return false }
 
 // Leftovers finds nothing.
 func Leftovers(string) []Leftover { return nil }

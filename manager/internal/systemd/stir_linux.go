@@ -118,7 +118,7 @@ func (s *sleeper) closeStat() {
 
 func (s *sleeper) hasOtherProcesses() bool {
 	var text []byte
-	for _, pid := range samehost.Unit(s.name).Processes() {
+	for _, pid := range samehost.Unit(s.name).ProcessesInSlice() {
 		group, _ := unix.Getpgid(pid)
 		text = fmt.Appendln(text, pid, group)
 	}

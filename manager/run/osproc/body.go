@@ -40,6 +40,8 @@ type body interface {
 	start(i *run.Instance, c *child, call execCall, detach func() bool) error
 	// processes returns those of the app.
 	processes(*child) []int
+	// followLogins keeps the app's processes in its cgroup, and may set the child's mark. Call end() when the child is gone.
+	followLogins(*run.Instance, *child) (end func())
 	// freezer returns nil if the app can't be frozen on this machine.
 	freezer(c *child, hasPauses bool) run.Freezer
 	// lid returns the cgroup that a pause freezes.
@@ -111,8 +113,10 @@ func (programBody) sealed() samehost.Unit { return "" }
 func (programBody) processes(c *child) []int {
 	return procinfo.Descendants(c.group.PGID, procinfo.ProcessesMax)
 }
-func (programBody) leftProcesses(c *child) bool      { return c.leftProcesses() }
-func (programBody) stillStops(c *child) bool         { return c.groupAlive() }
+func (programBody) leftProcesses(c *child) bool {
+	return c.leftProcesses() || procinfo.FetchLogins(string(c.group.Cgroup)) || c.leftProcesses() // a process may move in either direction meanwhile
+}
+func (programBody) stillStops(c *child) bool         { return c.groupAlive() || c.workStops() }
 func (programBody) stopError(*os.ProcessState) error { return nil }
 
 // standIn is the struct of settings that makes an exec helper the stand-in of a unit or a project. The helper calls Run, which

@@ -152,9 +152,11 @@ func (e *execChecks) runOnce(ctx context.Context, args []string) (output string,
 		return "", fmt.Errorf("%w: %w", policy.ErrNotChecked, err)
 	}
 	c.group.App, c.group.Local = e.recordAs, e.start.Session == ""
+	c.claimMark()
+	call.Mark = c.mark
 	e.last.Store(c)
 	// Kill the cgroup too: a process outside the group could use ptrace to keep the check and the app from ending.
-	defer context.AfterFunc(ctx, func() { c.kill(); c.group.Cgroup.Kill() })()
+	defer context.AfterFunc(ctx, func() { c.kill(); c.killOutsiders() })()
 	drain := c.readOutput(func(stream io.Reader, _ bool) { discardSlowly(stream) })
 	c.limiter = samehost.NewLimiter(r.Limits.Limits, r.Limits.NodeRun, c.group.Cgroup)
 	defer c.limiter.Remove()
@@ -170,7 +172,8 @@ func (e *execChecks) runOnce(ctx context.Context, args []string) (output string,
 		}
 	}
 	state := c.killAndReap()
-	waitWhile(func() bool { c.group.Cgroup.Kill(); return !c.group.Cgroup.Empty() }) // a stuck process must fail the next checks
+	waitWhile(func() bool { return c.killOutsiders() || !c.group.Cgroup.Empty() }) // a stuck process must fail the next checks
+	c.mark.Release()
 	e.running.Store(false)
 	exit := r.Limits.explain(c, run.Result{Reason: state.String()})
 	r.Groups.Remove(c.group)

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/procinfo"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/samehost"
 )
@@ -26,7 +27,9 @@ type child struct {
 	recorded       bool // Runner.Groups has the group
 	mainPID        int  // of the unit for which this child stands in
 	limiter        samehost.Limiter
-	socket         *os.File // connected to the exec helper; nil if the command was started directly
+	mark           procinfo.Mark // of a program; 0: none
+	stopping       []int         // the other process groups that have got the stop signal
+	socket         *os.File      // connected to the exec helper; nil if the command was started directly
 	stdout, stderr *os.File
 	exited         chan struct{} // closed when the leader has ended
 	killed         chan struct{} // closed by the first kill
@@ -82,10 +85,15 @@ func startChild(start func(c *child, stdio []*os.File) error) (*child, error) {
 func (c *child) startDirectly(call execCall, stdio []*os.File, sys *syscall.SysProcAttr) (err error) {
 	attr := &os.ProcAttr{Dir: call.Dir, Env: call.Env, Files: stdio, Sys: sys}
 	setDeathSignal(attr.Sys)
-	samehost.Unprotected(func() { c.process, err = samehost.StartProcess(call.Path, call.Args, attr) })
-	if err == nil {
-		c.group.PGID = c.process.Pid
-	}
+	samehost.Unprotected(func() {
+		samehost.OwnChild(func() int {
+			call.Mark.Set() // OwnChild restores the slack of this thread
+			if c.process, err = os.StartProcess(call.Path, call.Args, attr); err == nil {
+				c.group.PGID = c.process.Pid
+			}
+			return c.group.PGID
+		})
+	})
 	return err
 }
 
@@ -129,7 +137,7 @@ func (c *child) reportIfStuck(i *run.Instance) {
 		if pid := c.group.Survivor(); pid != 0 {
 			i.MarkStuck(pid)
 		}
-		c.group.Cgroup.Kill() // processes that have left the group must not live as long as the stuck one
+		c.killOutsiders() // they must not live as long as the stuck one
 	}
 }
 

@@ -102,8 +102,8 @@ type execCall struct {
 	IDs  []int // of the user, the main group and further groups; empty: keep the node's user
 
 	Limits  helperLimits
-	Mark    procinfo.Mark // of a job
-	StandIn standIn       // if set, the helper runs it and no program
+	Mark    procinfo.Mark
+	StandIn standIn // if set, the helper runs it and no program
 }
 
 // resolve finds the program and builds the environment. It looks for common mistakes before a process

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/regent/regent/internal/procinfo"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy"
@@ -23,7 +24,7 @@ var helpersOnlyUntil atomic.Int64 // a samehost.Boottime
 
 // startInCgroup returns nil if a helper must start the command. After a failure, that helper names the cause.
 func (r *Runner) startInCgroup(i *run.Instance, s run.Start, call execCall) (c *child, forget func()) {
-	if !r.Command.body().allowsShortcuts() || len(call.IDs) > 0 || call.Mark != 0 || r.Limits.Limits != (policy.Limits{}) || int64(samehost.Boottime()) < helpersOnlyUntil.Load() {
+	if !r.Command.body().allowsShortcuts() || len(call.IDs) > 0 || r.Limits.Limits != (policy.Limits{}) || int64(samehost.Boottime()) < helpersOnlyUntil.Load() {
 		return nil, nil
 	}
 	if samehost.AwaitDiskOrUndo(i.Ending(), math.MaxInt64, call.openFiles, func() {}) != nil {
@@ -34,10 +35,12 @@ func (r *Runner) startInCgroup(i *run.Instance, s run.Start, call execCall) (c *
 		return nil, nil
 	}
 	forget = func() { r.Groups.Remove(whole.group) }
+	call.Mark = procinfo.ClaimMark(string(whole.group.Cgroup))
 	if r.record(i.Ending(), whole) == nil && i.Ending().Err() == nil {
 		c, _ = startChild(func(c *child, stdio []*os.File) error { return c.forkInto(whole.group.Cgroup, call, stdio) })
 	}
 	if c == nil {
+		call.Mark.Release()
 		forget()
 	}
 	return c, forget
@@ -59,6 +62,7 @@ func (c *child) forkInto(cgroup samehost.Cgroup, call execCall, stdio []*os.File
 	if err == nil {
 		leader, _ := samehost.Find(c.group.PGID) // without a start time, the cgroup alone identifies the processes
 		c.group.StartTime, c.group.Cgroup = leader.StartTime, cgroup
+		c.mark = call.Mark
 	}
 	return err
 }

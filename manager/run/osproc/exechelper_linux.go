@@ -115,9 +115,7 @@ func becomeCommand(call execCall, parent int, socket io.Writer) {
 			_, _ = io.WriteString(socket, why)
 		})
 	}
-	if call.Mark != 0 {
-		call.Mark.Set()
-	}
+	call.Mark.Set()
 	_, _ = fmt.Fprintf(socket, "%c", stepExec)
 	err := syscall.Exec(call.Path, call.Args, call.Env)
 	_, _ = fmt.Fprintf(socket, "%d", err)

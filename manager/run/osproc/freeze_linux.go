@@ -37,6 +37,31 @@ func (f programFreezer) Processes() []int { return f.cgroup.Processes() }
 
 // Freeze must reach all that a kill would reach.
 func (f programFreezer) Freeze(ctx context.Context) error {
+	if err := haltWithLogins(ctx, samehost.Cgroup(f.cgroup), func() error { return f.freezeGroup(ctx) }); err != nil {
+		return err
+	}
+	if slice, ok := f.Freezer.(icebox.Slice); ok { // a process that the node has just moved back is not in the box
+		return slice.Check()
+	}
+	return nil
+}
+
+func (f programFreezer) Check() error {
+	if err := checkLogins(samehost.Cgroup(f.cgroup)); err != nil {
+		return err
+	}
+	return f.Freezer.Check()
+}
+
+// Thaw fails for a process in a login, because that one has a pending SIGSTOP.
+func (f programFreezer) Thaw() error {
+	if err := checkLogins(samehost.Cgroup(f.cgroup)); err != nil {
+		return err
+	}
+	return f.Freezer.Thaw()
+}
+
+func (f programFreezer) freezeGroup(ctx context.Context) error {
 	if err := f.Freezer.Freeze(ctx); err != nil {
 		return err
 	}
@@ -74,13 +99,21 @@ func (f unitFreezer) Freeze(ctx context.Context) error {
 	if err := unit.Bolt(f.name); err != nil {
 		return err
 	}
-	return cmp.Or(f.Slice.Freeze(ctx), f.Check(), icebox.Box(f.Slice).CheckGroups())
+	if err := haltWithLogins(ctx, f.service(), func() error { return f.Slice.Freeze(ctx) }); err != nil {
+		return err
+	}
+	return cmp.Or(f.Check(), icebox.Box(f.Slice).CheckGroups())
 }
+
+func (f unitFreezer) service() samehost.Cgroup { return samehost.Unit(f.name).Service() }
 
 // Check gives the unit up at a stop or a restart through systemd. A restart may have passed the gate before the bolt.
 func (f unitFreezer) Check() error {
 	if unit.Interruption(f.name) != "" {
 		return errors.New("its unit was stopped through systemd while the node had no lease")
+	}
+	if err := checkLogins(f.service()); err != nil {
+		return err
 	}
 	return f.Slice.Check()
 }
@@ -90,6 +123,9 @@ func (f unitFreezer) Processes() []int { return icebox.Box(f.Slice).Processes() 
 func (f unitFreezer) Deputize(ctx context.Context) error { return unit.Deputize(ctx, f.name) }
 
 func (f unitFreezer) Thaw() error {
+	if err := checkLogins(f.service()); err != nil { // see programFreezer.Thaw
+		return err
+	}
 	unit.Unbolt(f.name)
 	return f.Slice.Thaw()
 }

@@ -50,6 +50,18 @@ func setDeathSignal(*syscall.SysProcAttr) {}
 
 func checkFilesLimit(int) error { return nil }
 
+func (Command) followLogins(*run.Instance, *child) (end func()) { return func() {} }
+
+func (*Runner) warnOfLogins(run.Start, *child) {}
+
+func (*child) claimMark() {}
+
+func (*child) killOutsiders() bool { return false }
+
+func (c *child) signalStop(sig syscall.Signal, _ execCall) { c.signal(sig) }
+
+func (*child) workStops() bool { return false }
+
 func (programBody) freezer(*child, bool) run.Freezer { return nil }
 
 func (viaStandIn) freezer(*child, bool) run.Freezer { return nil }

@@ -33,13 +33,15 @@ func (r *Runner) pauseTarget(i *run.Instance, c *child) pause.Target {
 	}
 	lid, limit := r.Command.body().lid(i, c)
 	works := icebox.Box(lid).Works()
+	marked := c.group.Cgroup
 	if r.Command.Unit != "" {
 		works = systemdHasFreezer()
+		marked = samehost.Unit(r.Command.Unit).Service()
 	}
 	if !works {
 		return pause.Refusal{Why: errors.New("its node has no cgroups that can freeze. That needs Linux 5.2, and root or Delegate=yes")}
 	}
-	return cgroupTarget{icebox.Lid(lid), warden, limit}
+	return cgroupTarget{icebox.Lid(lid), marked, warden, limit}
 }
 
 func (programBody) lid(i *run.Instance, c *child) (string, pauseLimit) {
@@ -110,6 +112,7 @@ func shareOf(timer time.Duration) time.Duration {
 // cgroupTarget implements pause.Target.
 type cgroupTarget struct {
 	lid    icebox.Lid
+	marked samehost.Cgroup // the lid, or a cgroup below it
 	warden thawer
 	limit  pauseLimit
 }
@@ -133,13 +136,17 @@ func (t cgroupTarget) Hold(ctx context.Context) (func() bool, error) {
 			forget()
 		}
 	}
-	held, err := t.lid.Close(ctx)
+	var held func() bool
+	err = haltWithLogins(ctx, t.marked, func() (err error) {
+		held, err = t.lid.Close(ctx)
+		return err
+	})
 	if err != nil {
 		thaw()
 		return nil, err
 	}
 	return func() bool {
 		defer thaw()
-		return held() && samehost.Boottime() < until
+		return checkLogins(t.marked) == nil && held() && samehost.Boottime() < until
 	}, nil
 }

@@ -118,7 +118,6 @@ func (r *Runner) runToEnd(i *run.Instance, s run.Start) (run.Result, error) {
 	if err := arrange(); err != nil {
 		return run.Result{}, err
 	}
-	call.Mark = r.Command.markOf(s)
 	c := p.helper
 	if p.helper = nil; c == nil {
 		c = r.Pool.takeSpare(i.Ending())
@@ -158,7 +157,9 @@ func (r *Runner) supervise(i *run.Instance, s run.Start, c *child, call execCall
 	c.limiter = samehost.NewLimiter(r.Limits.Limits, r.Limits.NodeRun, c.group.Cgroup)
 	defer c.limiter.Remove()
 	defer r.Groups.Remove(c.group)
-	defer r.followLogins(i, s, c)()
+	defer b.followLogins(i, c)()
+	call.Mark = c.mark
+	r.warnOfLogins(s, c)
 	began, forbidFreeze := time.Now(), func() {}
 	pauses := pause.Of(i.Ending())
 	if pauses.IsWanted() {
@@ -175,10 +176,10 @@ func (r *Runner) supervise(i *run.Instance, s run.Start, c *child, call execCall
 	async.Receive(i.Ending(), c.exited)
 	i.EndChecks()
 	forbidFreeze()
-	unfinished := !s.Due.IsZero() && r.awaitLeftovers(i, s, c)
+	unfinished := !s.Due.IsZero() && r.awaitLeftovers(i, c)
 	stopped := i.Ending().Err() != nil
 	if stopped {
-		c.signal(cmp.Or(r.Command.StopSignal, syscall.SIGTERM))
+		c.signalStop(cmp.Or(r.Command.StopSignal, syscall.SIGTERM), call)
 		<-c.exited
 	}
 	ran, left := time.Since(began), !stopped && (unfinished || s.Due.IsZero() && b.leftProcesses(c))

@@ -35,6 +35,9 @@ var limitKeys = map[controller]string{memory: "limits.memory", cpu: "limits.cpu"
 // nodeLeaf is the cgroup for the node's own process. See MakeRoomForLimits.
 const nodeLeaf = "regent-node"
 
+// controlLeaf is the cgroup in which systemd runs ExecStopPost, if the service has Delegate=yes.
+const controlLeaf = ".control"
+
 // homes returns the directory of the cgroup in which the node was started, for each mounted tree.
 var homes = sync.OnceValue(func() map[controller]string {
 	own, _ := procinfo.Cgroups(procinfo.Self)
@@ -55,6 +58,7 @@ func findHomes(mounts []procinfo.Mount, own map[string]string) map[controller]st
 		}
 		for name := range strings.SplitSeq(names, ",") {
 			if path, ok := own[name]; ok && found[controller(name)] == "" {
+				path = strings.TrimSuffix(path, "/"+controlLeaf)
 				path = strings.TrimSuffix(path, "/"+nodeLeaf) + "/"
 				found[controller(name)] = filepath.Join(m.Path, strings.TrimPrefix(path, m.Root+"/")) // a container sees a part of the tree
 			}
@@ -240,8 +244,9 @@ func liftCPULimit(name string) {
 // Remove removes the cgroups, if they are empty.
 func (l Limiter) Remove() { removeCgroups(l.name, controllersFor(l.limits)...) }
 
-// RemoveCgroups removes the empty cgroups of a run of a node from all trees.
+// RemoveCgroups removes the empty cgroups of a run of a node from all trees, and frees their marks.
 func RemoveCgroups(id policy.Nonce) {
+	procinfo.ReleaseMarksBelow(cgroupPrefix + string(id))
 	removeCgroups(cgroupPrefix+string(id), version2, memory, cpu, pids)
 }
 

@@ -19,20 +19,21 @@ import (
 )
 
 // What ends an app's processes when the node is killed? An app in Go ends with the node's process.
-// For a command there are five defences, in this order. Each works even if all earlier ones fail.
+// For a command there are six defences, in this order. Each works even if all earlier ones fail.
 //
 //  1. The kernel kills the command's first process: DieWithParent.
 //  2. The warden, a second process of the node, kills all other processes: KillNodeAndApps.
 //  3. If the warden was killed too, a spare helper process (regent-exec) kills them. The node starts
 //     that helper in advance, to launch the next app: KillAppsOfDeadParent.
-//  4. Another node on the same host kills them: Prover.Prove.
-//  5. The node kills them when it starts again: KillEarlierRuns.
+//  4. If all processes of regent were killed, systemd starts a new one that kills them: SweepService.
+//  5. Another node on the same host kills them: Prover.Prove.
+//  6. The node kills them when it starts again: KillEarlierRuns.
 //
 // A node that hangs is killed before its lease ends: by the warden, or else by the kernel's
-// KillTimer. Then the same five defences apply.
+// KillTimer. Then the same six defences apply.
 //
 // Before the node executes a command, it writes the process group or its cgroup to the groups file, and sends
-// it to the warden. Defences 3 to 5 read that file. Defences 2 and 4 also prove the node's death, so that
+// it to the warden. Defences 3 to 6 read that file. Defences 2 and 5 also prove the node's death, so that
 // other nodes can take over at once. Without a proof, the other nodes wait for the end of the lease.
 //
 // A proof also waits for the cleanups of the apps (cleanup_linux.go), and for their systemd units (slice.go).
@@ -59,13 +60,16 @@ func KillNodeAndApps(pidfd int, apps Cgroup, known *proof.Warden[Group], log *sl
 		apps.Kill()
 	}
 	kill := func(targets []proof.Target[Group]) {
+		var killed []Cgroup
 		for _, t := range targets {
 			if t.IsNode {
 				signalNode(pidfd, unix.SIGKILL)
 			} else {
 				t.Group.kill()
+				killed = append(killed, t.Group.Cgroup)
 			}
 		}
+		killLogins(killed...)
 	}
 	kill(known.BeginKill(Boottime()))
 	defer time.AfterFunc(time.Second, func() { log.Error("a process survives SIGKILL") }).Stop()
@@ -74,7 +78,7 @@ func KillNodeAndApps(pidfd int, apps Cgroup, known *proof.Warden[Group], log *sl
 		var t table
 		left, verdict := known.Check(Boottime(), endsWithin(pidfd, 0), func(g Group) bool {
 			// A process may have moved to another cgroup. The slow search of the process table comes last.
-			return g.Cgroup.Empty() && (errors.Is(unix.Kill(-g.PGID, 0), unix.ESRCH) && g.Unit.Gone() || g.gone(&t))
+			return !t.hasLogin(g.Cgroup) && g.Cgroup.Empty() && (errors.Is(unix.Kill(-g.PGID, 0), unix.ESRCH) && g.Unit.Gone() || g.gone(&t))
 		})
 		if verdict != proof.Wait {
 			return verdict
@@ -301,8 +305,10 @@ func killAndWait(groups []Group, recognize recognizer, limit time.Duration) (pro
 func killRecognized(groups []Group, recognize recognizer) (killed []Group, processes int, _ error) {
 	var t table
 	var errs []error
+	var cgroups []Cgroup
 	for _, g := range groups {
 		g.Cgroup.Kill() // the name of a cgroup is never reused
+		cgroups = append(cgroups, g.Cgroup)
 		g.Unit.Seal()
 		members, err := g.members(&t)
 		if len(members) > 0 {
@@ -315,6 +321,7 @@ func killRecognized(groups []Group, recognize recognizer) (killed []Group, proce
 		killed = append(killed, g)
 		processes += len(members)
 	}
+	killLogins(cgroups...)
 	return killed, processes, errors.Join(errs...)
 }
 

@@ -40,6 +40,8 @@ func StartProcess(path string, args []string, attr *os.ProcAttr) (*os.Process, e
 	return os.StartProcess(path, args, attr)
 }
 
+func OwnChild(start func() (pid int)) { start() }
+
 func ReapOrphans() {}
 
 // ClockID returns "": each process has its own clock.
@@ -89,6 +91,10 @@ func (*KillTimer) Close() {}
 
 // Shortage is unknown here.
 func Shortage(int) policy.Shortage { return "" }
+
+func killLogins(...Cgroup) {}
+
+func processesInLogins(Cgroup) []int { return nil }
 
 func isOwnCgroup(string) bool { return true }
 

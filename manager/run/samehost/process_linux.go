@@ -54,7 +54,10 @@ func mayBeAlive(pid int, startTime uint64) bool {
 // A search reads /proc in the order of pids, so it can miss a process that is forked meanwhile and gets
 // a lower pid. So an empty result proves that a group is gone only if the whole group was killed before
 // the search began: a process with a pending SIGKILL does not fork.
-type table struct{ found *search }
+type table struct {
+	found  *search
+	logins *map[string][]procinfo.Login
+}
 
 // members returns the living processes of a group.
 func (t *table) members(pgid int) (members []Process, _ error) {
@@ -136,7 +139,7 @@ func (g Group) members(t *table) ([]Process, error) {
 // gone reports whether the group has no living process. If that can't be checked, the answer is no.
 func (g Group) gone(t *table) bool {
 	members, err := g.members(t)
-	return err == nil && len(members) == 0 && g.Cgroup.Empty() && g.Unit.Gone() // the unit comes last: its gate is closed only now
+	return err == nil && len(members) == 0 && !t.hasLogin(g.Cgroup) && g.Cgroup.Empty() && g.Unit.Gone() // the unit comes last: its gate is closed only now
 }
 
 // living returns the groups that may have a living process. The first search may overlook a child

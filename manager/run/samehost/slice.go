@@ -21,6 +21,9 @@ func (u Unit) Slice() string {
 
 func (u Unit) cgroup() Cgroup { return Cgroup("/sys/fs/cgroup/regent.slice/" + u.Slice()) }
 
+// Service returns the cgroup of the service itself. It has the unit's mark: see procinfo.Mark.
+func (u Unit) Service() Cgroup { return Cgroup(u.cgroup().file(string(u))) }
+
 // cgroups returns the cgroups below the slice, parents first.
 func (u Unit) cgroups() (all []Cgroup) {
 	if u != "" {
@@ -34,8 +37,21 @@ func (u Unit) cgroups() (all []Cgroup) {
 	return all
 }
 
-// Processes returns the processes in the slice.
-func (u Unit) Processes() (pids []int) {
+// Processes returns the processes in the slice, and in the logins that the unit has opened.
+func (u Unit) Processes() []int {
+	if u == "" {
+		return nil
+	}
+	// logind may move a process out of the slice meanwhile, and the node may move one back.
+	pids := u.ProcessesInSlice()
+	pids = append(pids, processesInLogins(u.Service())...)
+	pids = append(pids, u.ProcessesInSlice()...)
+	slices.Sort(pids)
+	return slices.Compact(pids)
+}
+
+// ProcessesInSlice is cheaper than Processes, and lacks the logins.
+func (u Unit) ProcessesInSlice() (pids []int) {
 	if pids, ok := u.processesOfService(); ok {
 		return pids
 	}
@@ -50,7 +66,7 @@ func (u Unit) processesOfService() (pids []int, ok bool) {
 	if stat, _ := os.ReadFile(u.cgroup().file("cgroup.stat")); !strings.HasPrefix(string(stat), "nr_descendants 1\n") {
 		return nil, false
 	}
-	pids = procinfo.PIDsIn(u.cgroup().file(string(u) + "/cgroup.procs"))
+	pids = procinfo.PIDsIn(u.Service().file("cgroup.procs"))
 	return pids, len(pids) > 0
 }
 
@@ -62,6 +78,7 @@ func (u Unit) Seal() {
 	}
 	_ = writeValue(u.cgroup().file("cgroup.max.descendants"), 0)
 	u.cgroup().Kill()
+	killLogins(u.Service())
 	u.endPause()
 	for _, c := range slices.Backward(u.cgroups()) {
 		_ = os.Remove(string(c))
@@ -82,6 +99,9 @@ func (u Unit) endPause() { _ = writeValue(u.cgroup().file("cgroup.freeze"), 0) }
 func (u Unit) Gone() bool {
 	if u == "" {
 		return true
+	}
+	if len(processesInLogins(u.Service())) > 0 {
+		return false
 	}
 	stat, err := os.ReadFile(u.cgroup().file("cgroup.stat"))
 	return os.IsNotExist(err) || strings.HasPrefix(string(stat), "nr_descendants 0\n")

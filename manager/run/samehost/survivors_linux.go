@@ -16,6 +16,9 @@ func (g Group) Survivor() (pid int) {
 	if pids := g.Unit.Processes(); len(pids) > 0 {
 		return pids[0]
 	}
+	if pids := processesInLogins(g.Cgroup); len(pids) > 0 {
+		return pids[0]
+	}
 	if g.Cgroup != "" {
 		// A freeze may have moved it: see icebox.Slice.
 		_, _ = fmt.Sscan(readText(g.Cgroup.file("cgroup.procs"))+" "+readText(g.Cgroup.file("regent-frozen/cgroup.procs")), &pid)

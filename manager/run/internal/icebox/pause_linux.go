@@ -31,11 +31,11 @@ func (l Lid) Close(ctx context.Context) (held func() bool, _ error) {
 	}
 	inside := Box(l).Processes()
 	slices.Sort(inside)
-	hasEntered := func(pid int) bool {
-		_, known := slices.BinarySearch(inside, pid)
-		return !known
-	}
-	return func() bool { return !slices.ContainsFunc(Box(l).Processes(), hasEntered) && l.IsClosed() }, nil
+	return func() bool {
+		now := Box(l).Processes() // one that has entered or left may have run
+		slices.Sort(now)
+		return slices.Equal(now, inside) && l.IsClosed()
+	}, nil
 }
 
 // standsStill asks each cgroup, because the kernel may call a parent frozen for its own processes or its children alone.

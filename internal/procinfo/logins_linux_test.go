@@ -1,0 +1,126 @@
+package procinfo
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"testing"
+)
+
+// withLogind replaces the directories of systemd and of the marks with ordinary ones.
+func withLogind(t *testing.T) {
+	marks, booted, sessions, users := marksDir, systemdDir, sessionsDir, userSlices
+	t.Cleanup(func() { marksDir, systemdDir, sessionsDir, userSlices = marks, booted, sessions, users })
+	marksDir, systemdDir, sessionsDir, userSlices = filepath.Join(t.TempDir(), "marks"), t.TempDir(), t.TempDir(), []string{t.TempDir()}
+	loginSearch.owners = nil
+}
+
+func put(t *testing.T, path, text string) {
+	t.Helper()
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func loginOf(t *testing.T, id string, pids ...any) Login {
+	l := filepath.Join(userSlices[0], "user-1000.slice", "session-"+id+".scope")
+	put(t, l+"/cgroup.procs", fmt.Sprintln(pids...))
+	return Login(l)
+}
+
+// startMarked returns a process that has inherited the mark.
+func startMarked(t *testing.T, m Mark) int {
+	cmd, started := exec.Command("sleep", "1000"), make(chan error)
+	go func() {
+		runtime.LockOSThread() // the thread ends with this goroutine, so no other one gets the mark
+		m.Set()
+		started <- cmd.Start()
+	}()
+	if err := <-started; err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		_ = cmd.Process.Kill()
+		_ = cmd.Wait()
+	})
+	if _, known := markOn(cmd.Process.Pid); !known {
+		t.Skip("SKIPPED: this needs CAP_SYS_NICE")
+	}
+	return cmd.Process.Pid
+}
+
+func TestNoTwoAppsShareAMarkAndNoneDelaysATimer(t *testing.T) {
+	withLogind(t)
+	const usualSlack = 50_000
+	seen := map[Mark]bool{}
+	for n := range 1000 { // dozens of their hashes are equal
+		cgroup := fmt.Sprint("/regent-run/", n)
+		m := ClaimMark(cgroup)
+		if m == 0 || m >= usualSlack || seen[m] || ClaimMark(cgroup) != m {
+			t.Fatalf("%s has the mark %d", cgroup, m)
+		}
+		seen[m] = true
+	}
+	other := ClaimMark("/regent-other/1")
+	ReleaseMarksBelow("regent-run")
+	if left, _ := numbersIn(marksDir); !slices.Equal(left, []int{int(other)}) {
+		t.Errorf("the marks %v are left, want only %d", left, other)
+	}
+	if last := Mark(usualSlack - 1); last.next() != firstMark {
+		t.Errorf("%d follows the last mark", last.next())
+	}
+}
+
+func TestOnlyANodeWithAMarkFollowsLogins(t *testing.T) {
+	withLogind(t)
+	if m := ClaimMark(""); m != 0 || !m.MissesLogins() {
+		t.Errorf("a command without a cgroup has the mark %d, or its node is not warned", m)
+	}
+	systemdDir, sessionsDir = "/no/systemd", "/no/logind"
+	if m := ClaimMark("/app"); m != 0 || m.MissesLogins() {
+		t.Errorf("without systemd, a command has the mark %d, or its node is warned", m)
+	}
+}
+
+func TestLoginBelongsToTheAppThatHasOpenedIt(t *testing.T) {
+	withLogind(t)
+	app := filepath.Join(t.TempDir(), "app")
+	mark := ClaimMark(app)
+	su, plain := startMarked(t, mark), startMarked(t, 0)
+	loginOf(t, "person", plain)
+	loginOf(t, "node", su, os.Getpid())
+	loginOf(t, "c1")
+	if found := Logins(); len(found) > 0 {
+		t.Fatalf("found %v", found)
+	}
+
+	t.Log("a person's login is not examined again, but an empty one is")
+	loginOf(t, "person", plain, su)
+	own := loginOf(t, "c1", su)
+	if found := Logins(); len(found) != 1 || !slices.Equal(found[app], []Login{own}) {
+		t.Fatalf("found %v, want only %s", found, own)
+	}
+
+	t.Log("su stays in the login until that is open")
+	put(t, filepath.Join(sessionsDir, "c1"), fmt.Sprintf("UID=1000\nLEADER=%d\n", su))
+	if !FetchLogins(app) || len(PIDsIn(app+"/cgroup.procs")) > 0 {
+		t.Error("su was not found, or was moved")
+	}
+
+	t.Log("the work is fetched, even if it has changed its slack")
+	put(t, app+"/cgroup.procs", "")
+	loginOf(t, "c1", plain)
+	if !FetchLogins(app) || !slices.Equal(PIDsIn(app+"/cgroup.procs"), []int{plain}) {
+		t.Error("the work was not moved")
+	}
+	loginOf(t, "c1")
+	if FetchLogins(app) {
+		t.Error("an empty login counts")
+	}
+}

@@ -1,0 +1,87 @@
+package procinfo
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+// marksDir has a link for each mark in use, which leads to the cgroup of its app. So no two apps of a machine share a
+// mark, and any process of regent can tell whose a mark is, also after the node's death. Keep the format stable: the
+// next version of regent reads it too.
+var marksDir = "/run/regent-marks"
+
+// systemdDir exists on a machine that systemd has booted. Elsewhere no login moves a process.
+var systemdDir = "/run/systemd/system"
+
+func (m Mark) link() string { return filepath.Join(marksDir, strconv.Itoa(int(m))) }
+
+// ClaimMark returns a mark that only this cgroup has. The cgroup need not exist yet. The result is 0 without root, systemd or a cgroup.
+func ClaimMark(cgroup string) Mark {
+	if cgroup == "" || unix.Access(systemdDir, unix.F_OK) != nil {
+		return 0
+	}
+	_ = os.Mkdir(marksDir, 0o700) // the link fails if it is missing
+	m := MarkOf(cgroup)
+	for range markCount {
+		err := os.Symlink(cgroup, m.link())
+		if err == nil || m.owner() == cgroup {
+			return m
+		}
+		if !errors.Is(err, fs.ErrExist) {
+			break
+		}
+		m = m.next()
+	}
+	return 0
+}
+
+// owner returns the cgroup that has claimed the mark, or "".
+func (m Mark) owner() string {
+	cgroup, _ := os.Readlink(m.link())
+	return cgroup
+}
+
+// Release frees the mark. Its processes must be gone.
+func (m Mark) Release() {
+	if m != 0 {
+		_ = os.Remove(m.link()) // one that stays only takes up a number
+	}
+}
+
+// ReleaseMarksBelow frees the marks of the children of the cgroup with this name, which a killed node has left.
+func ReleaseMarksBelow(name string) {
+	claimed, _ := numbersIn(marksDir)
+	for _, n := range claimed {
+		if m := Mark(n); filepath.Base(filepath.Dir(m.owner())) == name {
+			m.Release()
+		}
+	}
+}
+
+// Set marks the present thread, and all that it starts or executes.
+func (m Mark) Set() {
+	if m != 0 {
+		_ = unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(m), 0, 0, 0)
+	}
+}
+
+// markOn returns the timer slack of a process. For another process than the caller, that needs CAP_SYS_NICE.
+func markOn(pid int) (_ Mark, known bool) {
+	slack, err := strconv.Atoi(strings.TrimSpace(read(procFile(pid, "timerslack_ns"))))
+	return Mark(slack), err == nil
+}
+
+// MissesLogins reports whether work with this mark could leave its cgroup unseen. Without logind, nothing moves it.
+func (m Mark) MissesLogins() bool {
+	if unix.Access(sessionsDir, unix.F_OK) != nil {
+		return false
+	}
+	_, canRead := markOn(1)
+	return m == 0 || !canRead
+}

@@ -16,6 +16,7 @@ func Main() {
 	osproc.Main()
 	mount.Main()
 	warden.Main(guard.NewCertifier)
+	guard.SweepMain()
 }
 
 // Protect helps the nodes of this process to keep their leases on a busy machine, as "regent node" does. It changes the

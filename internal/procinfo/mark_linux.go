@@ -2,6 +2,7 @@ package procinfo
 
 import (
 	"errors"
+	"hash/fnv"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -10,6 +11,19 @@ import (
 
 	"golang.org/x/sys/unix"
 )
+
+// Marks are odd, because programs choose round numbers. They are just below the default of 50 µs, so no timer of an app is
+// later than without regent.
+const firstMark, markCount = 30_001, 10_000
+
+// preferredMark returns the mark that a cgroup gets unless another one has it.
+func preferredMark(cgroup string) Mark {
+	h := fnv.New32a()
+	_, _ = h.Write([]byte(cgroup))
+	return Mark(firstMark + 2*(h.Sum32()%markCount))
+}
+
+func (m Mark) next() Mark { return firstMark + (m-firstMark+2)%(2*markCount) }
 
 // marksDir has a link for each mark in use, which leads to the cgroup of its app. So no two apps of a machine share a
 // mark, and any process of regent can tell whose a mark is, also after the node's death. Keep the format stable: the
@@ -27,7 +41,7 @@ func ClaimMark(cgroup string) Mark {
 		return 0
 	}
 	_ = os.Mkdir(marksDir, 0o700) // the link fails if it is missing
-	m := MarkOf(cgroup)
+	m := preferredMark(cgroup)
 	for range markCount {
 		err := os.Symlink(cgroup, m.link())
 		if err == nil || m.owner() == cgroup {

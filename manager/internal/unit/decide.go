@@ -70,7 +70,7 @@ func (st state) runsIn(pids []int) bool {
 func (st state) ending(name string) error {
 	switch {
 	case st.active == "active":
-		return fmt.Errorf("%s is active, but its main process is not in its cgroup, so regent could not kill it. Remove PAMName, su or RemainAfterExit from the unit", name)
+		return fmt.Errorf("%s is active, but its main process is not in its cgroup, so regent could not kill it. Remove RemainAfterExit from the unit, and let it start its work itself", name)
 	case st.result != "success":
 		return fmt.Errorf("%s has failed (%s)", name, st.result)
 	}

@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/regent/regent/internal/procinfo"
 	"github.com/regent/regent/manager/internal/systemd"
 	"github.com/regent/regent/manager/run/samehost"
 )
@@ -49,8 +48,9 @@ type gate struct{ isJob, hasCondition bool }
 func (g gate) write(name string) (changed bool, err error) {
 	text := fmt.Sprintf(dropInFormat, name, systemd.Gate.Of(name), systemd.SliceOf(name), systemd.Variables.Of(name), bolt.Of(name),
 		freeCommand(name), systemd.ExplainBlock("%n"))
+	text += markLine(name)
 	if g.isJob {
-		text += fmt.Sprintf(onceFormat, systemd.Condition.Of(name)) + fmt.Sprintf(markFormat, procinfo.MarkOf(name))
+		text += fmt.Sprintf(onceFormat, systemd.Condition.Of(name))
 	}
 	if g.hasCondition {
 		text += fmt.Sprintf(conditionFormat, systemd.Condition.Of(name)) + systemd.WantExplainer(name)

@@ -18,9 +18,6 @@ import (
 // onceFormat comes after the unit's own conditions. So the link is gone only if the unit has really started.
 const onceFormat = "ExecCondition=+/bin/sh -c '/bin/rm %s || exit " + skipCode + "'\n"
 
-// markFormat lets the node follow the unit's processes into a login: see procinfo.Mark.
-const markFormat = "TimerSlackNSec=%d\n"
-
 // startJob does not wait, because the start of a oneshot unit is its whole work.
 func startJob(ctx context.Context, name string) (st state, err error) {
 	for done := (jobStart{}); err == nil; {

@@ -67,7 +67,7 @@ func TestSetAsideFilesArePrivateAndLeaveTheData(t *testing.T) {
 	p.sh(`test ! -e "$B/vault"; test -e f; test -e "$T/f"`)
 }
 
-func TestInAMountPointSetAsideFilesStayPrivate(t *testing.T) {
+func TestTheWrapperInAMountPointStaysPrivate(t *testing.T) {
 	withOwnMounts(t, func(p *pair) {
 		p.sh(`mkdir -p "$T"; mount -t tmpfs -o size=20m none "$T"`)
 		defer p.sh(`umount "$T"`)

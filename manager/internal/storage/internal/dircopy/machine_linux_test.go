@@ -34,7 +34,7 @@ func rerun(t *testing.T, tests string, attr *syscall.SysProcAttr, env ...string)
 
 func TestWithoutRoot(t *testing.T) {
 	scope.Slow(t)
-	const tests = "ACopyIsExact|Memory|SetAside|EachStep|Resumed|Cause|Peer|Links|ReadOnlyParent|ItsSpare|NoOldAttribute|StillUses"
+	const tests = "ACopyIsExact|Memory|SetAside|EachStep|Resumed|Cause|Peer|Links|ReadOnlyParent|ItsSpare|NoOldAttribute|StillUses|NodesUser"
 	rerun(t, tests, &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 65534, Gid: 65534}})
 }
 

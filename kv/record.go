@@ -202,6 +202,10 @@ func decodeApp(key policy.Key, value []byte) (r *policy.AppRecord, err error) {
 	if !knownWant || !knownFirst {
 		return nil, ErrNewer // unknown values can't be ignored here, because they decide who may run the app
 	}
+	if err := checkNames(r.Stranded.Node); err != nil && r.Stranded.Node != "" {
+		return nil, err
+	}
+	r.Stranded.Dirs = slices.Concat(r.Stranded.Dirs)
 	r.Ended, r.Failbacks = slices.Concat(r.Ended), slices.Concat(r.Failbacks) // nil if empty
 	return r, nil
 }

@@ -96,6 +96,9 @@ func lossText(doc *status.Document, a *status.App, on node.Name) (text string) {
 			text += oneLine(fmt.Sprintf("%s: %s", member.Name, trouble.MayNotOpen(db))) + ".\n"
 		}
 	}
+	if len(a.Stranded) > 0 {
+		return text + fmt.Sprintf("%s would start on %s without that state, which stays on %s. Nothing brings it back by itself.\n", a.Name, on, a.DataOn)
+	}
 	lost := "Whatever the app has written that is not in this data"
 	if c.Lag() > 0 {
 		lost += fmt.Sprintf(" (it is %s)", trouble.Behind(c.Lag()))

@@ -27,6 +27,7 @@ type applyFlags struct {
 	target
 	yes, dryRun  bool
 	allowUntried bool
+	dataFrom     []string // APP=MACHINE
 	result       applyResult
 }
 
@@ -58,6 +59,7 @@ It also refuses such a file if a node could not boot with it.
 
   - A distributed app starts if nobody has ever started it. If its unit already runs, the unit
     stops on all its machines, and starts on one.
+  - If several machines may have the real data of a new app, you must choose one. --yes does not.
   - A changed app restarts if it needs to. A removed app stops.
   - An app moves only if its node is no longer in its list.
   - An app that somebody has stopped stays stopped. A failed app gets another try.
@@ -90,6 +92,7 @@ of an app need a restart of the nodes. Exit code 2: a file has an error.`,
 	cmd.Flags().BoolVarP(&f.yes, "yes", "y", false, "don't ask")
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "only show what would happen")
 	cmd.Flags().BoolVar(&f.allowUntried, applying.UntriedFlag, false, "install FILE although a planned change can't be tried yet, such as a future address")
+	cmd.Flags().StringArrayVar(&f.dataFrom, rollout.DataFlag, nil, "if several machines have files for a new app, start it on those of one: `APP=MACHINE`")
 	cmd.Flags().Bool("json", false, "print JSON that says whether anything has changed; all other text goes to standard error")
 	f.bind(cmd)
 	return cmd
@@ -108,7 +111,7 @@ func (f *applyFlags) apply(ctx context.Context, c *client) error {
 	if err := showReloads(f.command, reloads, nodePlan.textForApply); err != nil {
 		return withWayBack(err, reloads)
 	}
-	plan, err := decide(doc, reloads)
+	plan, err := f.decide(doc, reloads)
 	if err != nil {
 		return err
 	}
@@ -120,7 +123,7 @@ func (f *applyFlags) apply(ctx context.Context, c *client) error {
 		return err
 	}
 	if !f.yes {
-		if err := c.confirmPlan(ctx, plan); err != nil {
+		if err := f.confirmPlan(ctx, c, plan); err != nil {
 			return err
 		}
 	}
@@ -206,17 +209,35 @@ func surveyed(reloads []nodePlan) (nodes []rollout.Node) {
 	return nodes
 }
 
-func decide(doc *status.Document, reloads []nodePlan) (rollout.Plan, error) {
-	nodes := surveyed(reloads)
+func (f *applyFlags) decide(doc *status.Document, reloads []nodePlan) (rollout.Plan, error) {
 	if err := cmp.Or(checkComparable(reloads), refuseFailedSettings(doc, reloads)); err != nil {
 		return rollout.Plan{}, err
 	}
+	nodes, err := f.withChoices(surveyed(reloads))
+	if err != nil {
+		return rollout.Plan{}, err
+	}
 	plan, refusals := rollout.Decide(doc, nodes)
+	if len(plan.Contests) > 0 && f.settle(doc, nodes, plan.Contests) {
+		return f.decide(doc, reloads)
+	}
+	return plan, f.refusalOf(refusals)
+}
+
+// refusalOf prints the refusals one below the other if they have different ways out, because an error has only one hint.
+func (f *applyFlags) refusalOf(refusals []rollout.Refusal) error {
 	var errs []error
 	for _, r := range refusals {
 		errs = append(errs, failure("apply", "nothing was changed: %s", r.Cause).withHint(r.Hint))
 	}
-	return plan, joinErrors(errs)
+	if !slices.ContainsFunc(refusals, func(r rollout.Refusal) bool { return r.Hint != refusals[0].Hint }) {
+		return joinErrors(errs)
+	}
+	last := len(errs) - 1
+	for _, err := range errs[:last] {
+		report(f.command.ErrOrStderr(), err)
+	}
+	return errs[last]
 }
 
 func checkComparable(reloads []nodePlan) error {
@@ -237,7 +258,7 @@ func checkComparable(reloads []nodePlan) error {
 }
 
 // confirmPlan asks the user. That may take long, so it then checks that the plan still holds.
-func (c *client) confirmPlan(ctx context.Context, shown rollout.Plan) error {
+func (f *applyFlags) confirmPlan(ctx context.Context, c *client, shown rollout.Plan) error {
 	if err := confirm(c.command, "Apply these changes?"); err != nil {
 		return err
 	}
@@ -245,7 +266,7 @@ func (c *client) confirmPlan(ctx context.Context, shown rollout.Plan) error {
 	if err != nil {
 		return err
 	}
-	if now, err := decide(doc, c.planReloads(ctx, answeringNodes(doc))); err != nil || !slices.Equal(now.Effects, shown.Effects) {
+	if now, err := f.decide(doc, c.planReloads(ctx, answeringNodes(doc))); err != nil || !slices.Equal(now.Effects, shown.Effects) {
 		return errChangedSinceQuestion()
 	}
 	return nil
@@ -253,6 +274,9 @@ func (c *client) confirmPlan(ctx context.Context, shown rollout.Plan) error {
 
 func (c *client) carryOut(ctx context.Context, doc *status.Document, plan rollout.Plan, reloads []nodePlan) error {
 	err := c.reconfigure(ctx, doc, plan, reloads)
+	if err == nil {
+		err = c.acceptChoices(ctx, plan.Choices)
+	}
 	if err != nil {
 		plan.Start, plan.Move = plan.Rescue(surveyedOrAsBefore(c.planReloads(ctx, answeringNodes(doc)), reloads)), nil
 	}

@@ -170,7 +170,7 @@ func (f *applyFlags) propose(ctx context.Context, c *client, k *courier, nodes [
 			return p, err
 		}
 	}
-	if p.Plan, err = decide(doc, reloads); err != nil || !show {
+	if p.Plan, err = f.decide(doc, reloads); err != nil || !show {
 		return p, k.withWayBack(err, checks)
 	}
 	shown := p.Plan
@@ -241,7 +241,7 @@ func (k *courier) hintForErrors(messages []string) string {
 		return "an older regent does not know nodes: each. Upgrade all nodes first"
 	}
 	if err == nil && slices.ContainsFunc(messages, unknownToOlder.MatchString) {
-		return "an older regent can't read this file. Upgrade first, or write whole names such as regent@a, and remove each key with the value auto, and disposable from units"
+		return "an older regent can't read this file. Upgrade first, or write whole names such as regent@a, and remove each key with the value auto, and disposable from units and commands"
 	}
 	return "fix the file, and run the command again"
 }
@@ -368,7 +368,7 @@ func (f *applyFlags) applyInstalled(ctx context.Context, c *client, shown rollou
 	if err := showReloads(f.command, reloads, func(nodePlan) string { return "" }); err != nil {
 		return err
 	}
-	plan, err := decide(doc, reloads)
+	plan, err := f.decide(doc, reloads)
 	if err != nil {
 		return err
 	}

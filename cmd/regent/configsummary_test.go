@@ -42,7 +42,8 @@ func TestApplyBlamesAnOlderNodeOnlyForACorrectFile(t *testing.T) {
 		{"servers: [a, b, c]", noHost, true},
 		{"servers: [a, a]", noHost, false},
 		{"apps: {a: {unit: a.service, disposable: /srv/a}}", noProject, true},
-		{"apps: {a: {command: [a], disposable: /srv/a}}", noProject, false},
+		{"apps: {a: {command: [a], disposable: /srv/a}}", noProject, true},
+		{"apps: {a: {command: [a], disposable: srv}}", noProject, false},
 	} {
 		k := courier{name: "f.yaml", file: []byte(c.file)}
 		if hint := k.hintForErrors([]string{c.refusal}); strings.Contains(hint, "older regent") != c.older {

@@ -91,7 +91,7 @@ func printDrainPlan(cmd *cobra.Command, doc *status.Document, r service.Request)
 	if err == nil && cause != "" {
 		err = failure("drain", "the drain would be refused").withHint(fmt.Sprintf("to see why, run: regent why %s. To stop such apps, add --force", cause))
 	} else if staying := staysWithData(doc, r.Node); err == nil && !r.Force && !r.LoseData && staying != nil {
-		err = failure("drain", "some apps would stay").withHint(trouble.MoveWithoutLoss(doc.Copier(staying)) + ". To accept the loss, add --lose-data")
+		err = failure("drain", "some apps would stay").withHint(trouble.MoveWithoutLoss(doc.Mover(staying)) + ". To accept the loss, add --lose-data")
 	}
 	return err
 }

@@ -32,7 +32,7 @@ func (c Client) Confirm(ctx context.Context, a status.Action, seal string) (stat
 	case Seal(p) != seal:
 		return p, ErrChanged
 	case p.LosesData && !a.LoseData:
-		return p, fmt.Errorf("nothing was done, because you have not accepted the loss of data. %s", trouble.ToMoveData(doc.Copier(doc.FindApp(a.App)), a.App, a.Node))
+		return p, fmt.Errorf("nothing was done, because you have not accepted the loss of data. %s", trouble.ToMoveData(doc.Mover(doc.FindApp(a.App)), a.App, a.Node))
 	default:
 		return p, request(a, "").CheckOrder()
 	}

@@ -45,6 +45,7 @@ type frost struct {
 	mu      sync.Mutex
 	freezer Freezer // nil: a freeze kills the instance
 	bar     policy.FreezeBar
+	veto    func(pids []int) error
 	latest  *freeze // nil: the instance runs
 	awake   context.Context
 	endWake context.CancelFunc
@@ -84,6 +85,23 @@ func (i *Instance) BarFreeze(why policy.FreezeBar) {
 	i.frost.mu.Lock()
 	defer i.frost.mu.Unlock()
 	i.frost.bar = why
+}
+
+// VetoFreeze sets a check of the frozen processes, for what may change while they run. Its error kills the instance.
+func (i *Instance) VetoFreeze(veto func(pids []int) error) {
+	i.frost.mu.Lock()
+	defer i.frost.mu.Unlock()
+	i.frost.veto = veto
+}
+
+func (i *Instance) vetoed() error {
+	i.frost.mu.Lock()
+	veto := i.frost.veto
+	i.frost.mu.Unlock()
+	if veto == nil {
+		return nil
+	}
+	return veto(i.Processes())
 }
 
 // CanFreeze reports whether the instance may be frozen. It also returns the argument of BarFreeze.
@@ -137,6 +155,9 @@ func (i *Instance) stayFrozen(f Freezer, confirm func(), thaw <-chan struct{}) e
 	}
 	if err := f.Freeze(i.ending); err != nil {
 		return fmt.Errorf("the lease ran out, and the freeze has failed: %w", err)
+	}
+	if err := i.vetoed(); err != nil {
+		return fmt.Errorf("the lease ran out, and the app can't stay frozen, because %w", err)
 	}
 	confirm()
 	if d, ok := f.(deputy); ok {

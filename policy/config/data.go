@@ -14,7 +14,7 @@ import (
 )
 
 // Storage is the absolute path of a directory, or the name of a volume of a Compose project.
-// An anonymous volume is named SERVICE:PATH, with its path in the container.
+// An anonymous volume is named SERVICE:PATH, with its path in the container. The volumes of another container are container:NAME.
 type Storage string
 
 // IsVolume reports whether s is the name of a volume.
@@ -29,7 +29,7 @@ const (
 	storageLenMax = 1024 // bytes
 )
 
-var volumeName = regexp.MustCompile(`^(\w[\w.-]*|[\w.-]+:/\PC*)$`)
+var volumeName = regexp.MustCompile(`^((container:)?\w[\w.-]*|[\w.-]+:/\PC*)$`)
 
 const colonHint = "Docker's form SOURCE:TARGET does not work here. Name only the directory on the machine, or the volume of a Compose project"
 
@@ -81,12 +81,9 @@ func (d *decoder) checkData(c *Config) {
 	mounted := c.mountPoints()
 	for i, a := range c.Apps {
 		at := d.entryAt[entryID{"apps", string(a.Name)}]
-		if len(a.Disposable) > 0 && a.Compose == "" && a.Unit == "" {
-			d.errorf(at, "%s has the key disposable, but it is no Compose project and no unit", a.Name).Hint = "remove the key. For a disk, write disposable: true inside mount"
-		}
-		if j := slices.IndexFunc(a.Disposable, Storage.IsVolume); j >= 0 && a.Unit != "" && a.Compose == "" {
+		if j := slices.IndexFunc(a.Disposable, Storage.IsVolume); j >= 0 && a.Compose == "" {
 			e := d.errorf(at, "%q in disposable of %s is not an absolute path", a.Disposable[j], a.Name)
-			e.Hint = "name the directory that may be lost, such as /var/lib/redis"
+			e.Hint = "name the directory that may be lost, such as /var/lib/redis. For a disk, write disposable: true inside mount"
 		}
 		switch {
 		case len(a.Data) == 0 && a.MaxLag != 0:
@@ -115,4 +112,22 @@ func (d *decoder) checkData(c *Config) {
 			}
 		}
 	}
+}
+
+var (
+	plainInYAML = regexp.MustCompile(`^[a-zA-Z/][\w./-]*$`)
+	wordOfYAML  = regexp.MustCompile(`(?i)^(y|n|yes|no|on|off|true|false|null)$`)
+)
+
+// StorageLine returns a key with its entries, as a line for a YAML file.
+func StorageLine(key string, entries []Storage) string {
+	var words []string
+	for _, entry := range entries {
+		word := string(entry)
+		if !plainInYAML.MatchString(word) || wordOfYAML.MatchString(word) {
+			word = tree.Value{Kind: tree.String, Text: word}.JSON()
+		}
+		words = append(words, word)
+	}
+	return key + ": [" + strings.Join(words, ", ") + "]"
 }

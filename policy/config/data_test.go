@@ -39,7 +39,7 @@ func TestBadDataIsRefused(t *testing.T) {
 		"max_lag: 1m":                         "has max_lag, but no data",
 		"data: /a, max_lag: 1s":               "5s",
 		"unit: a.service, disposable: cache":  "is not an absolute path",
-		"disposable: /a":                      "no Compose project",
+		"disposable: a":                       "not an absolute path",
 		"data: /" + strings.Repeat("a", 2000): "at most 1024",
 		"data: [" + strings.Repeat("/a, ", 100) + "/b]": "at most 64",
 		"compose: /c.yaml, data: db, disposable: db":    "both data and disposable",

@@ -175,7 +175,7 @@ type App struct {
 	Mounts      []Mount
 	Data        []Storage     // sorted; without the Mounts
 	MaxLag      time.Duration // 0 without Data
-	Disposable  []Storage     // sorted; only for a Compose project or a unit
+	Disposable  []Storage     // sorted
 	Env         map[string]string
 	Dir         string
 	User, Group string
@@ -257,7 +257,7 @@ func (a *App) keys() []key {
 		{"copy_pause", copyPause(a), "The longest [pause for an instant](data.md#does-a-copy-pause-my-app). With `0s`, regent takes no instants."},
 		{"database_copies", oneOf(&a.DatabaseCopies, DatabaseCopiesWait, DatabaseCopiesUse).orAuto(zero(&a.DatabaseCopies)), "A [database](data.md#can-i-copy-a-database) fails over only to an instant (`auto`), to any copy (`use`), or waits for its owner (`wait`)."},
 		{"max_lag", maxLag(a), "A copy is too old after this time. `auto` is 15 minutes, or three times `copy_every` if that is longer."},
-		{"disposable", storages(&a.Disposable), "Directories of a unit, or Compose volumes and bind mounts, that a move may lose."},
+		{"disposable", storages(&a.Disposable), "Directories and Compose volumes that a move may lose."},
 		{"env", variables(&a.Env), "Environment variables."},
 		{"dir", text(&a.Dir, "a directory").before(warnAboutExpansion), "The working directory."},
 		{"user", text(&a.User, "a user").before(warnAboutUser), "Runs the command as [another user](#another-user)."},

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 )
@@ -32,6 +33,8 @@ type Survey struct {
 
 	Storage map[policy.App]string     `json:"storage,omitempty"` // the data that an app's keys fail to name
 	Heirs   map[policy.App]policy.App `json:"heirs,omitempty"`   // for a dropped app, the new app that names its data
+
+	First map[policy.App]appdata.Content `json:"first,omitempty"` // what the node has for each app whose data has no stamp yet
 
 	// Refusals says why "regent apply" must not go on. Each text has the cause, and after the first full stop the way out.
 	Refusals map[policy.App][]string `json:"refusals,omitempty"`

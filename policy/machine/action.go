@@ -135,6 +135,7 @@ const (
 	OpMarkEnded Op = "mark ended"
 	OpMarkHang  Op = "mark hang"
 	OpMarkClean Op = "mark clean"
+	OpMarkState Op = "mark state"
 	OpReassert  Op = "rule 6 re-assert" // "regent why" of older versions looks for this text
 	OpRecreate  Op = "recreate"
 	OpPermit    Op = "persist permission"

@@ -183,7 +183,7 @@ func (m *Machine) hasCommands(a *app) bool {
 
 // isSettled reports whether nothing is left to decide about the app. In doubt, it says no.
 func (m *Machine) isSettled(a *app, held bool) bool {
-	if a.queue.reason == forRoom || a.req != nil || m.hasCommands(a) || a.move.Round().ID != 0 {
+	if a.queue.reason == forRoom || a.req != nil || m.hasCommands(a) || a.move.Round().ID != 0 || a.hasNewsOfState() {
 		return false
 	}
 	runsToo := func(mb *member, ab *AppHeartbeat) bool { return a.isSecondInstance(mb, ab) && mb.isUp() }

@@ -41,8 +41,9 @@ type app struct {
 	crashes      crashes.State
 	attempt      attempt
 	fitness      fitness.State
-	data         appdata.Report // see DataChecked
-	differs      bool           // see SettingsCompared
+	data         appdata.Report   // see DataChecked
+	found        *policy.Stranded // see StateFound; nil: this node has not looked under its claim
+	differs      bool             // see SettingsCompared
 	recheck      recheck
 	holderData   appdata.Report   // the last report of another node that had the data; it outlasts that node
 	sawCopy      bool             // some report has depended on a holder; without one, anyHolder need not search them
@@ -203,6 +204,10 @@ func (m *Machine) decideWrite(a *app) {
 		m.reassert(a)
 	case m.mayRemoveNote(a):
 		m.write(a, OpMarkClean, func(rec *policy.AppRecord) { rec.Unclean = policy.Unclean{} })
+	case m.acceptsState(a):
+		m.acceptState(a)
+	case a.hasNewsOfState() && a.run != nil && m.ownsByClaim(a):
+		m.write(a, OpMarkState, a.noteState)
 	case m.mine(rec.Owner):
 		m.decideOwned(a)
 	case m.mine(rec.Next):
@@ -232,6 +237,7 @@ func (m *Machine) write(a *app, op Op, change func(*policy.AppRecord)) *request 
 		rec.Ended = slices.Clone(rec.Ended)
 	} else if a.last != nil {
 		rec.Order = a.last.Order // the order must not be carried out again
+		rec.Stranded = a.last.Stranded
 	}
 	old := rec
 	if m.follows(a) { // the member must not carry the order out again when it leaves the group
@@ -254,6 +260,7 @@ func (m *Machine) appWriteAccepted(r *request, value policy.Record) {
 	case OpClaim:
 		a.claim, a.failover.confirmed, a.hasClaimed = r.claim, m.now, true
 		a.take, a.asked = takeNone, false
+		a.found = nil
 		m.heartbeat.changed = a.fitness.Retrying() || m.heartbeat.changed
 		if old.First != policy.FirstNone {
 			a.crashes.ClaimedAfterStart()

@@ -106,6 +106,9 @@ func (m *Machine) retryCleanup(a *app) {
 // resetResult reports whether a reset command is done, which is when no cleanup is being retried, and no
 // note is left to remove. It returns a refusal if a cleanup has failed again.
 func (m *Machine) resetResult(a *app) (bool, *Refusal) {
+	if slices.ContainsFunc(m.groupOrSelf(a), m.acceptsState) {
+		return false, nil
+	}
 	b := m.unclean(a)
 	return (b == nil || b.fitness.Cleanup() != fitness.Recleaning) && !m.mayRemoveNote(m.head(a)), m.refuseUnclean(a)
 }

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/regent/regent/internal/policy/appdata"
-	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -92,7 +91,7 @@ func (m *Machine) refuseToRelease(losses []dataLoss, command string) *Refusal {
 }
 
 func (m *Machine) refuseOneLoss(h holding, n node.Name, command string) *Refusal {
-	loss := trouble.WouldLose(h.app.App, n, h.holder)
+	loss := h.wouldLose(n)
 	if m.dataOn(h.app, n).State == appdata.Pending {
 		loss = fmt.Sprintf("%s has not checked its data yet, so %s may lose its latest writes on %s", n, h.app.App, h.holder)
 	}
@@ -150,7 +149,7 @@ func (m *Machine) mayLack(a *app, n node.Name) []holding {
 	lacked, last := m.lostByMove(a, n), a.lastNode()
 	for _, b := range m.groupOrSelf(a) {
 		if m.dataOn(b, n).State == appdata.Pending && last != "" && last != n {
-			lacked = append(lacked, holding{b, last})
+			lacked = append(lacked, holding{app: b, holder: last})
 		}
 	}
 	return lacked

@@ -50,7 +50,7 @@ func (k keeping) copier() trouble.Copier {
 func (k keeping) catchesUp(h holding, n node.Name) bool {
 	m, owner := k.m, k.m.liveOwner(k.head)
 	theirs := m.dataOn(h.app, n).Copy
-	if owner == n || !appdata.Works(theirs) || !appdata.Works(m.dataOn(h.app, owner).Copy) {
+	if h.isStranded || owner == n || !appdata.Works(theirs) || !appdata.Works(m.dataOn(h.app, owner).Copy) {
 		return false
 	}
 	return k.leavesFinalStamp(h, owner) && (!theirs.Rests || k.isCommandedTo(n))
@@ -73,7 +73,7 @@ func (k keeping) leavesFinalStamp(h holding, owner node.Name) bool {
 // whyBehind returns a sentence about the copy on node n, or "" if regent does not keep what that node lacks.
 func (k keeping) whyBehind(n node.Name) string {
 	lacked := k.m.lostByMove(k.head, n)
-	if len(lacked) == 0 {
+	if len(lacked) == 0 || lacked[0].isStranded {
 		return ""
 	}
 	a, holder := lacked[0].app, lacked[0].holder

@@ -69,7 +69,11 @@ func (m *Machine) lacksData(a *app) (status.Standing, string) {
 			peers = append(peers, appdata.Peer{Node: n, Report: m.dataOn(a, n)})
 		}
 	}
-	switch state, why := a.dataReport().Among(peers); state {
+	own := a.dataReport()
+	if a.rec != nil && a.rec.Stranded.Node == m.cfg.Self { // the app has run on these files
+		own.First = appdata.Content{}
+	}
+	switch state, why := own.Among(peers); state {
 	case appdata.Pending:
 		return status.StandingUnchecked, trouble.DataNotChecked
 	case appdata.Unfit:
@@ -104,5 +108,5 @@ func (m *Machine) dataDependsOnPeers(a *app) bool {
 		return true
 	}
 	outdates := func(_ *member, ab *AppHeartbeat) bool { return ab.Data.Outdates(a.data) }
-	return !a.HasData && m.othersNameData(a) || a.data.State == appdata.Fit && (a.data.Blank > 0 || m.anyReport(a, outdates))
+	return !a.HasData && m.othersNameData(a) || a.data.State == appdata.Fit && (a.data.Blank > 0 || a.data.First.Known || m.anyReport(a, outdates))
 }

@@ -198,11 +198,16 @@ func (m *Machine) refuseToLeaveData(n node.Name, staying []*app) *Refusal {
 	}
 	k := m.keepingOf(staying[0])
 	advice := cmp.Or(k.whyBehind(m.bestIncomplete(k.head)), trouble.MoveWithoutLoss(k.copier()))
+	cause := "the other nodes have only incomplete copies, so a move would lose data"
+	if to := m.bestIncomplete(k.head); m.strandedOn(k.head, to).isStranded {
+		cause = m.strandedOn(k.head, to).wouldLose(to)
+		advice = trouble.MoveWithoutLoss(trouble.ByNobody)
+	}
 	if m.reportOf(k.head, n).phase == "" {
 		advice = fmt.Sprintf("To keep the latest writes, bring %s back", n)
 	}
-	return refuse(RefuseLosesData, "%s is drained, but keeps %s: the other nodes have only incomplete copies, so a move would lose data. "+
-		"%s. To accept the loss, run: regent drain %[1]s --lose-data", n, status.JoinFirst(names(staying), 10, ", "), advice)
+	return refuse(RefuseLosesData, "%s is drained, but keeps %s: %s. %s. To accept the loss, run: regent drain %[1]s --lose-data",
+		n, status.JoinFirst(names(staying), 10, ", "), cause, advice)
 }
 
 // anyUntried reports whether some node can run the app, and the app has not failed there.

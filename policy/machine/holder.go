@@ -50,8 +50,9 @@ func (m *Machine) isAlone() bool {
 
 // holding is the data of one app on its holder.
 type holding struct {
-	app    *app
-	holder node.Name
+	app        *app
+	holder     node.Name
+	isStranded bool // nobody copies it: see stranded.go
 }
 
 // lackedOn returns the holdings of the app's group of which node n has only an incomplete copy. For a service,
@@ -65,11 +66,14 @@ func (m *Machine) lackedOn(a *app, n node.Name) (lacked []holding) {
 		all = []*app{a}
 	}
 	for _, b := range all {
+		if holder := b.strandedFrom(n); holder != "" {
+			lacked = slices.Insert(lacked, 0, holding{app: b, holder: holder, isStranded: true})
+		}
 		own := m.dataOn(b, n)
 		if own.Holder == "" || own.Holder == n || !appdata.Lacks(own, m.lastDataOn(b, own.Holder)) {
 			continue
 		}
-		if h := (holding{b, own.Holder}); b == a || m.serviceOf(b) == nil || m.holdsService(h, n) {
+		if h := (holding{app: b, holder: own.Holder}); b == a || m.serviceOf(b) == nil || m.holdsService(h, n) {
 			lacked = append(lacked, h)
 		}
 	}
@@ -194,6 +198,7 @@ func (m *Machine) patience(paused bool, h holding, n node.Name) appdata.Patience
 	if m.leavesByDrain(paused, h, n) {
 		p.Commanded = true
 	}
+	p.Stranded = h.isStranded
 	p.Database = m.dataOn(h.app, n).Copy.Waits
 	if head.Spec.Timeout != policy.Infinite {
 		p.Timeout = head.timeout()
@@ -225,7 +230,7 @@ func (m *Machine) fateOf(h holding) appdata.Fate {
 		return m.fateWithoutData(h)
 	case phase != "", mb != nil && mb.liveSession() != nil, m.hearsSuccessor(mb):
 		return appdata.Present
-	case mb == nil && !h.app.listed(h.holder): // the data comes from another cluster
+	case mb == nil && !h.app.listed(h.holder) && !h.isStranded: // the data comes from another cluster
 		return appdata.Needless
 	case mb == nil || mb.lastHeardAt <= m.outage.until || mb.hasShutDown():
 		return appdata.Left
@@ -263,7 +268,7 @@ func (m *Machine) noteGivenUp(a *app) {
 		return
 	}
 	for _, b := range m.groupOrSelf(a) {
-		h := holding{b, b.data.Holder}
+		h := holding{app: b, holder: b.data.Holder}
 		b.givenUp = ""
 		if h.holder != "" && (b.wasCopiedAtRest() || m.givesUp(h, m.cfg.Self)) {
 			b.givenUp = h.holder
@@ -291,6 +296,9 @@ func (m *Machine) tellsIncomplete(a *app) bool {
 func (m *Machine) anyHolder(a *app, is func(*member) bool) bool {
 	fits := func(r appdata.Report) bool {
 		return dependsOnHolder(r) && r.Holder != m.cfg.Self && is(m.memberOf[r.Holder])
+	}
+	if a.rec != nil && a.rec.Stranded.Node != "" && a.rec.Stranded.Node != m.cfg.Self && is(m.memberOf[a.rec.Stranded.Node]) {
+		return true
 	}
 	return fits(a.data) || a.sawCopy && m.anyReport(a, func(_ *member, ab *AppHeartbeat) bool { return fits(ab.Data) })
 }
@@ -322,7 +330,10 @@ func (m *Machine) refuseLoss(a *app, n node.Name) *Refusal {
 	if len(lacked) == 0 {
 		return nil
 	}
-	loss := trouble.WouldLose(lacked[0].app.App, n, lacked[0].holder)
+	loss := lacked[0].wouldLose(n)
+	if lacked[0].isStranded && m.liveOwner(a) != "" {
+		return refuse(RefuseLosesData, "%s. %s", loss, trouble.ToMoveData(trouble.ByNobody, a.App, n))
+	}
 	if why := m.keepingOf(a).whyBehind(n); why != "" && a.home() != "" {
 		return refuse(RefuseLosesData, "%s. %s. To accept the loss, run: regent takeover %s --to %s --lose-data", loss, why, a.App, n)
 	}

@@ -156,6 +156,8 @@ type (
 		DespiteDrain bool   // with Trial: this node may be drained
 		Returns      bool   // takeover: it is the second half of a rehearsal
 
+		AcceptData bool // reset: the next start is on this node, although another one has stranded state
+
 		AtBoot bool // the command comes from the node's boot options, and never times out
 	}
 

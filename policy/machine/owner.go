@@ -88,6 +88,7 @@ func (m *Machine) releaseInto(a *app, rec *policy.AppRecord) {
 	c.state = claimReleased
 	end := *cmp.Or(c.end, &runEnd{kind: endStopped})
 	m.noteOwnRun(rec)
+	a.noteState(rec)
 	m.handBack(a, rec)
 	rec.Owner = policy.Slot{Epoch: rec.Owner.Epoch, Nonce: rec.Owner.Nonce}
 	rec.From, rec.Since, rec.Unclean = m.cfg.Self, m.cfg.Wall(), m.uncleanNote(a)
@@ -182,6 +183,7 @@ func (m *Machine) hasEndedAllItsNodes(a *app) bool {
 func (m *Machine) markEnded(a *app) {
 	end := a.claim.end
 	m.write(a, OpMarkEnded, func(rec *policy.AppRecord) {
+		a.noteState(rec)
 		if m.hasEndedAnotherNode(rec) {
 			m.releaseInto(a, rec)
 		}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -161,6 +162,8 @@ func (m *Machine) standing(a *app, n, chosenNode node.Name, cause status.Cause, 
 	s, why := m.whyUnable(a, n)
 	standsBy := s == status.StandingIncomplete && a.rec != nil && m.live(a.rec.Owner) // it takes over if the owner is lost
 	switch {
+	case s == status.StandingIncomplete && m.strandedOn(a, n).isStranded:
+		return s, trouble.Lacks(m.strandedOn(a, n).holder, m.strandedOn(a, n).app.rec.Stranded.Dirs)
 	case standsBy && owner == "":
 		return status.StandingWaits, ""
 	case s != "" && !standsBy:

@@ -239,6 +239,7 @@ func (m *Machine) addGroups(all []status.App) {
 			continue
 		}
 		s.Candidates, s.Next, s.DataOn = withCopiesOf(s, head.Candidates), head.Next, head.DataOn
+		s.Stranded = head.Stranded
 		if s.Cause == status.CauseStuck && head.State != status.AppRunning { // the head waits for that process
 			head.State, head.Cause, head.Error = s.State, s.Cause, a.blame(s.Error)
 		}
@@ -276,6 +277,9 @@ func (m *Machine) addData(a *app, s *status.App) {
 		}
 		if lacked := m.lackedOn(a, c.Node); len(lacked) > 0 && c.Node != s.Node {
 			c.Incomplete, s.DataOn = len(m.lostByMove(a, c.Node)) > 0, lacked[0].holder
+		}
+		if h := m.strandedOn(a, c.Node); h.isStranded && c.Node != s.Node {
+			s.Stranded = h.app.rec.Stranded.Dirs
 		}
 		c.Copy = m.dataOn(a, c.Node).Copy
 	}

@@ -41,6 +41,9 @@ func (d *dataSteerer) steer(m *Machine) {
 }
 
 func (d *dataSteerer) steeringOf(m *Machine, a *app) (s appdata.Steering) {
+	if a.rec != nil {
+		s.Stranded = a.rec.Stranded
+	}
 	// Without the key "data" here, a start still stamps its mounts, and a standby is still told why it gets no copy.
 	hasData := func(_ *member, ab *AppHeartbeat) bool { return ab.Data.State != "" }
 	if a.Spec == nil || !a.HasData && !m.anyReport(a, hasData) {

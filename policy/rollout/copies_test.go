@@ -30,7 +30,7 @@ func TestARunningUnitIsNoProofOfTheRightFiles(t *testing.T) {
 	nodes := s.nodes(t)
 	nodes[0].Copies = map[policy.App][]string{"web": {}}
 	plan, _ := Decide(&s.doc, nodes)
-	if notes := strings.Join(plan.Notes, "\n"); !strings.Contains(notes, "Only if a@h has the right files") {
+	if notes := strings.Join(plan.Notes, "\n"); strings.Contains(notes, "a@h") || len(plan.Start) != 1 {
 		t.Errorf("got %q", notes)
 	}
 }

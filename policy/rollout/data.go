@@ -28,7 +28,7 @@ func (p *planner) refuseAsNodesDo() {
 func (p *planner) refuseLosses() {
 	for _, s := range p.wanted {
 		if a := p.status(s.App); leavesData(a, s) {
-			p.refuse("move the app first, and run the command again. "+trouble.ToMoveData(p.doc.Copier(a), s.App, s.Nodes()[0]),
+			p.refuse("move the app first, and run the command again. "+trouble.ToMoveData(p.doc.Mover(a), s.App, s.Nodes()[0]),
 				"%s would lose data: %s leaves its list, and the other nodes have only incomplete copies", s.App, a.DataOn)
 		}
 	}

@@ -21,20 +21,24 @@ type Node struct {
 	Name    node.Name
 	Changes []config.Change
 	InUse   config.Settings // hashes, like Survey.Hashes
+	Chosen  []policy.App    // a person has said that this node has the right first data of these apps
 }
 
 // Plan has the steps in their order.
 type Plan struct {
-	Stop   []Stop
-	Specs  []policy.Spec // nil: the specification stays
-	Reload []node.Name
-	Start  []Start
-	Move   []Move
+	Stop    []Stop
+	Specs   []policy.Spec // nil: the specification stays
+	Reload  []node.Name
+	Choices []Choice
+	Start   []Start
+	Move    []Move
 
 	Effects []string     // what happens to the lists and the apps
 	Notes   []string     // what the plan leaves to a person
 	Waiting []policy.App // these apps get their settings only when nodes restart
 	Behind  []node.Name  // these nodes have missed an apply, and their files are as old as their settings
+
+	Contests []Contest // only beside refusals
 
 	ties map[policy.App]ties
 }
@@ -65,7 +69,7 @@ type Refusal struct{ Cause, Hint string }
 
 // Empty reports whether the plan has no step.
 func (p Plan) Empty() bool {
-	return len(p.Stop)+len(p.Specs)+len(p.Reload)+len(p.Start)+len(p.Move) == 0
+	return len(p.Stop)+len(p.Specs)+len(p.Reload)+len(p.Choices)+len(p.Start)+len(p.Move) == 0
 }
 
 // Rescue returns the starts that bring services back after a step has failed. It needs new answers of the nodes.
@@ -92,9 +96,9 @@ type planner struct {
 // Decide returns the plan, or why there is none. It needs at least one node.
 func Decide(doc *status.Document, nodes []Node) (Plan, []Refusal) {
 	p := planner{doc: doc, nodes: nodes, obstacles: map[policy.App]string{}}
-	for _, step := range []func(){p.compareSpecs, p.compareSettings, p.refuseAsNodesDo, p.refuseLosses, p.planStops, p.planReloads, p.planStarts, p.planMoves, p.findTies, p.noteNodes, p.noteBehind} {
+	for _, step := range []func(){p.compareSpecs, p.compareSettings, p.refuseAsNodesDo, p.refuseLosses, p.planStops, p.planReloads, p.planStarts, p.planFirstData, p.planMoves, p.findTies, p.noteNodes, p.noteBehind} {
 		if step(); len(p.refusals) > 0 {
-			return Plan{}, p.refusals
+			return Plan{Contests: p.Contests}, p.refusals
 		}
 	}
 	return p.Plan, nil

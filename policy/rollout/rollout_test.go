@@ -47,7 +47,7 @@ func (s *scene) nodes(t *testing.T) (nodes []Node) {
 	for i, name := range abc {
 		used, files := load(s.used[i]), load(s.files[i])
 		r := config.PlanReload(config.Running{Config: used, Specs: used.Specs, Check: func(config.App) error { return nil }}, files)
-		n := Node{r.Survey(used, files, func(policy.App) bool { return false }), name, r.Changes, used.OwnSettings()}
+		n := Node{Survey: r.Survey(used, files, func(policy.App) bool { return false }), Name: name, Changes: r.Changes, InUse: used.OwnSettings()}
 		n.ClusterSpecs, n.Hashes = used.Specs, files.OwnSettings()
 		if i < 2 && n.defines("web") && !used.TakesUnit(name, "web.service") {
 			n.Running = []config.RunningUnit{{App: "web", Unit: "web.service", Stops: r.Config.TakesUnit(name, "web.service")}}

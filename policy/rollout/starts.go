@@ -106,9 +106,11 @@ func (p *planner) obstacle(app policy.App) string {
 	case a.ShouldRun(): // the other cases are about taking a service over
 	case a.Epoch == 0 && len(p.absent(app)) > 0 && p.mayExistAlready(app):
 		return fmt.Sprintf("%s may run on %s without regent, and no node answers there. Start that node, or take it out of the list", app, join(p.absent(app)))
+	case a.Epoch == 0 && p.mayHaveUnseenData(app):
+		return fmt.Sprintf("%s may have the real data of %s, and no node answers there. Start that node, or choose another with --%s %[2]s=MACHINE", join(p.absent(app)), app, DataFlag)
 	case unlisted != nil:
 		return fmt.Sprintf("the unit of %s runs on %s, which is not in its list. Stop it there, or add that node", app, join(unlisted))
-	case serving != nil && !p.hasKey(app, "mount") && len(best) > 1 && slices.ContainsFunc(best, func(n node.Name) bool { return !slices.Contains(serving, n) }):
+	case serving != nil && !p.hasKey(app, "mount") && len(p.offers(app)) == 0 && len(best) > 1 && slices.ContainsFunc(best, func(n node.Name) bool { return !slices.Contains(serving, n) }):
 		return fmt.Sprintf("%s could start on a machine without its data. Put %s alone at the head of its list; you can change that afterwards", app, serving[0])
 	}
 	needs := collect(p.nodes, func(n Node) []policy.App { return n.After[app] })
@@ -166,14 +168,14 @@ func (p *planner) describeStart(group []policy.App) {
 		return
 	}
 	hosts := p.hosts(group[0])
+	if chosen := p.chosen(group); len(chosen) == 1 && p.awaitsFirstData(group) {
+		p.effect("start %s on %s", join(group), chosen[0])
+		return
+	}
 	p.effect("start %s on %s", join(group), cmp.Or(status.Join(p.best(group[0]), " or "), join(hosts)))
 	for _, app := range group {
-		if serving := p.serving(app); serving != nil && !slices.Contains(serving, hosts[0]) {
-			text := "%s changes its machine, and regent copies no data. To keep it on %s, put that node first in its list"
-			if p.isCopied(app) { // a freshly installed package runs too, so a running unit says little about its data
-				text = "%s changes its machine, and the first node that has files gives them to all others. Only if %s has the right files, put that node first in its list"
-			}
-			p.note(text, app, serving[0])
+		if serving := p.serving(app); serving != nil && !slices.Contains(serving, hosts[0]) && !p.isCopied(app) {
+			p.note("%s changes its machine, and regent copies no data. To keep it on %s, put that node first in its list", app, serving[0])
 		}
 	}
 }

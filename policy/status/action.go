@@ -143,7 +143,7 @@ func (d *Document) previewTakeover(p *Preview, a *App, to node.Name) {
 	default:
 		p.Apps, p.Nodes = a.group(), []node.Name{to}
 		if a.Candidates[i].Incomplete {
-			p.LosesData, p.Warning = true, trouble.WouldLose(a.Name, to, a.DataOn)+". "+trouble.MoveWithoutLoss(d.Copier(a))
+			p.LosesData, p.Warning = true, a.wouldLose(to)+". "+trouble.MoveWithoutLoss(d.Mover(a))
 		} else if a.Node != "" && d.Copier(a) == trouble.ByRegent {
 			p.add("the data is copied to %s before the stop, and the rest after it. If that fails, %s stays on %s", to, a.Name, a.Node)
 		}
@@ -327,7 +327,11 @@ func (d *Document) StepsOfDrain(o policy.Order) (steps []string, cause policy.Ap
 			if force {
 				fate = "stop"
 			}
-			p.add("%s would %s: the other nodes have only incomplete copies, so a move would lose data", a.Name, fate)
+			cause := "the other nodes have only incomplete copies, so a move would lose data"
+			if len(a.Stranded) > 0 {
+				cause = "the other nodes lack its state in " + strings.Join(a.Stranded, ", ")
+			}
+			p.add("%s would %s: %s", a.Name, fate, cause)
 		case d.head(a).Candidate(next).Incomplete:
 			p.add("%s would move to %s, and lose its latest data, because that copy is incomplete", a.Name, next)
 		case next == "" && d.head(a).BlocksDrain[n] == "":

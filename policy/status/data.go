@@ -43,13 +43,13 @@ func (a *App) dataLines(by trouble.Copier) []string {
 	if to == "" || !a.ShouldRun() || a.Cause == CauseAwaitsData || a.Cause == CauseStaysWithData {
 		return nil
 	}
-	loss := trouble.WouldLose(a.Name, to, a.DataOn)
+	loss := a.wouldLose(to)
 	switch {
 	case a.LastExit != nil && a.LastExit.Node != a.DataOn && a.Node == "": // the holder may well run it
 	case a.State == AppBackoff, a.State == AppFailed, a.Cause == CauseEnded, a.Cause == CauseCleanup:
 		return []string{loss + ". " + trouble.ToAcceptLoss(a.Name, to)}
 	case a.Node != "" && a.Check+a.Ineligible != "":
-		return []string{loss + ". " + trouble.ToMoveData(by, a.Name, to)}
+		return []string{loss + ". " + trouble.ToMoveData(a.orNobody(by), a.Name, to)}
 	}
 	return nil
 }
@@ -59,4 +59,35 @@ func (a *App) withCompleteData() *App {
 	rest := *a
 	rest.Candidates = slices.DeleteFunc(slices.Clone(a.Candidates), func(c Candidate) bool { return c.Incomplete })
 	return &rest
+}
+
+// wouldLose says what a start on node n costs.
+func (a *App) wouldLose(n node.Name) string {
+	if len(a.Stranded) > 0 {
+		return trouble.WouldLeave(a.Name, n, a.DataOn, a.Stranded)
+	}
+	return trouble.WouldLose(a.Name, n, a.DataOn)
+}
+
+func (a *App) orNobody(by trouble.Copier) trouble.Copier {
+	if len(a.Stranded) > 0 {
+		return trouble.ByNobody
+	}
+	return by
+}
+
+// Mover returns who would bring all of the app's data to another node.
+func (d *Document) Mover(a *App) trouble.Copier { return a.orNobody(d.Copier(a)) }
+
+// strandedRule says why stranded state keeps the app where it is, or returns "".
+func (a *App) strandedRule() string {
+	to := a.bestIncomplete()
+	switch {
+	case len(a.Stranded) == 0:
+	case a.Cause == CauseStaysWithData:
+		return OneLine(a.wouldLose(to) + ", so it stays there. " + trouble.ToMoveData(trouble.ByNobody, a.Name, to))
+	case a.Cause == CauseAwaitsData:
+		return OneLine(a.wouldLose(to) + ", so it waits for that node. " + trouble.ToAcceptLoss(a.Name, to))
+	}
+	return ""
 }

@@ -358,6 +358,8 @@ type App struct {
 	FailedHere  bool         `json:"-"`                 // the app has data, and this node has given it up after a failure
 	DataOn      node.Name    `json:"data_on,omitempty"` // the node with the latest data, if another one has an incomplete copy
 
+	Stranded []string `json:"stranded,omitempty"` // DataOn has state of the group in these directories, and nobody copies it
+
 	CopyRound appdata.Round `json:"copy_round,omitzero"` // set while a move waits for a copy
 
 	Singleton bool `json:"singleton,omitempty"` // "regent run" runs the app; its nodes are the candidates

@@ -2,6 +2,7 @@ package status
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/regent/regent/internal/policy/trouble"
@@ -15,7 +16,7 @@ func (f *finder) unableStandbys(a *App) {
 		kind = trouble.CandidateUnable
 	}
 	for _, s := range a.UnableStandbys() {
-		if s.RepeatsRehearsal() || f.copiesExplain(a, s.Candidate) {
+		if s.RepeatsRehearsal() || f.copiesExplain(a, s.Candidate) || f.stateExplains(a, s.Candidate) {
 			continue
 		}
 		switch s.Standing {
@@ -30,6 +31,14 @@ func (f *finder) unableStandbys(a *App) {
 			})
 		}
 	}
+}
+
+// stateExplains reports whether a standby only lacks stranded state, for which the holder's remark has the cure.
+func (f *finder) stateExplains(a *App, c Candidate) bool {
+	isCure := func(r Remark) bool {
+		return r.Kind == RemarkStorage && (r.App == a.Name || slices.Contains(a.Together, r.App))
+	}
+	return c.Standing == StandingIncomplete && len(a.Stranded) > 0 && slices.ContainsFunc(f.FindNode(a.DataOn).Remarks, isCure)
 }
 
 // differences adds one trouble for all that a standby lacks, and one for each other difference.

@@ -376,6 +376,8 @@ func (a *App) rule(d *Document) string {
 		return fmt.Sprintf("the job follows %s: it runs on that app's node, and only while that app runs. See: regent why %[1]s", a.Follows)
 	case len(a.Together) > 0 && (a.Cause == CauseTogether || a.Cause == CauseStarting):
 		return OneLine(fmt.Sprintf("these apps run on one node, and start in this order: %s. The node is chosen for %s. See: regent why %[2]s", Join(a.Together, ", "), a.Together[0]))
+	case a.strandedRule() != "":
+		return a.strandedRule()
 	case a.Cause == CauseStaysWithData:
 		words += ". " + trouble.ToMoveData(d.Copier(a), a.Name, a.bestIncomplete())
 	case a.Cause == CauseAwaitsData && d.heldDatabase(a, d.copyToOffer(a)) != "":
@@ -523,6 +525,9 @@ func (c Candidate) advice() string {
 
 func (c Candidate) words() string {
 	if c.fault() == fault.DataUnchecked || c.Standing == StandingFailed && c.fault() == fault.Untried {
+		return c.Error
+	}
+	if c.Standing == StandingIncomplete && c.Error != "" {
 		return c.Error
 	}
 	if c.Differs && c.isReady() && c.Standing != StandingChosen {

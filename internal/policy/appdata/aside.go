@@ -32,7 +32,9 @@ func SizeWords(bytes int64) string {
 		return fmt.Sprintf("%.1f GB", size/1e9)
 	case size >= 1e6:
 		return fmt.Sprintf("%.1f MB", size/1e6)
-	default:
+	case size >= 1e3:
 		return fmt.Sprintf("%.0f kB", size/1e3)
+	default:
+		return fmt.Sprintf("%d bytes", bytes)
 	}
 }

@@ -35,6 +35,7 @@ type Patience struct {
 	Timeout   time.Duration // its failover timeout, or Forever; 0: it has none
 	Commanded bool          // its next start is an operator's command, and no failover
 	Database  bool          // the copy may be that of a running database, and the user has not accepted such copies
+	Stranded  bool          // the holder has state of which there is no copy at all
 }
 
 // Wait returns how long after the holder's last sign of life the app waits for it.
@@ -42,7 +43,7 @@ func (p Patience) Wait(holder Fate) time.Duration {
 	switch {
 	case holder == Needless:
 		return 0
-	case holder == Present, p.Commanded, p.Database:
+	case holder == Present, p.Commanded, p.Database, p.Stranded:
 		return Forever
 	case holder == Emptied:
 		return 0

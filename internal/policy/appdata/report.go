@@ -33,6 +33,8 @@ type Report struct {
 	Copied     policy.Time `json:"-"`                    // the earliest Found.Copied
 	Accepted   bool        `json:"-"`                    // an operator has accepted the data of this node
 
+	First Content `json:"first,omitzero"` // only before the first stamp; Judge does not set it
+
 	// Only if regent keeps the copies.
 	Version Version    `json:"version,omitzero"`
 	Copy    CopyReport `json:"copying,omitzero"` // Judge sets only Made and Instant
@@ -141,6 +143,9 @@ func (r Report) Among(peers []Peer) (State, string) {
 		case !r.Late:
 			return Unfit, fmt.Sprintf("its directory is empty, and %s can't tell whether it has data", p.Node)
 		}
+	}
+	if state == Fit && r.First.Known {
+		return r.amongFirst(peers)
 	}
 	return state, ""
 }

@@ -26,6 +26,8 @@ func TestEachFieldOfASteeringIsCompared(t *testing.T) {
 			v.Set(reflect.MakeSlice(v.Type(), 1, 1))
 		case v.Kind() == reflect.Bool:
 			v.SetBool(true)
+		case v.Kind() == reflect.Struct && v.Field(0).Kind() == reflect.String:
+			v.Field(0).SetString("x")
 		case v.Kind() == reflect.Struct:
 			v.Field(0).SetInt(1)
 		case v.CanUint():

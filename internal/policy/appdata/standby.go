@@ -25,13 +25,15 @@ type Steering struct {
 	Worse     []Copy      // of the nodes that come after this one, by their settings or else in the list
 
 	FailsAlone bool // this node fails a check "eligible" that the owner passes
+
+	Stranded policy.Stranded // as in the app's record
 }
 
 // Equal is called for each app in each step, so it must not allocate.
 func (s Steering) Equal(o Steering) bool {
 	return s.Looks == o.Looks && s.Owns == o.Owns && s.Highest == o.Highest && s.Round == o.Round && s.FailsAlone == o.FailsAlone &&
 		slices.Equal(s.Nodes, o.Nodes) && slices.Equal(s.Failed, o.Failed) &&
-		slices.Equal(s.Reachable, o.Reachable) && slices.Equal(s.Worse, o.Worse)
+		slices.Equal(s.Reachable, o.Reachable) && slices.Equal(s.Worse, o.Worse) && s.Stranded.Equal(o.Stranded)
 }
 
 // Copy is the copy of another node.

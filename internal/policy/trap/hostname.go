@@ -3,6 +3,7 @@ package trap
 // Which directories have the name of their host? Files don't count: those with that name are logs, locks and mails.
 
 import (
+	"maps"
 	"path"
 	"regexp"
 	"slices"
@@ -25,7 +26,7 @@ func MayNameHost(name, host string) bool {
 func NeedsProof(name string) bool { return strings.Contains(name, "@") }
 
 // NodeFiles returns names that only the directory of an Erlang node has.
-func NodeFiles() []string { return []string{"schema.DAT", "msg_stores"} }
+func NodeFiles() []string { return []string{Schema, "msg_stores"} }
 
 func isNodeOf(name, host string) bool {
 	found := erlangNode.FindStringSubmatch(name)
@@ -49,23 +50,54 @@ func hasWord(name, host string) bool {
 	return regexp.MustCompile(`(^|[._-])` + regexp.QuoteMeta(host) + `($|[._-])`).MatchString(name)
 }
 
-// dirOfHost returns a directory that another machine would not use. Only the form NAME@HOST is sure. A directory that
-// is named after the machine alone may belong to a backup server, which has one for each of its clients.
-func (a App) dirOfHost() (dir string, isSure bool) {
-	for _, each := range slices.Sorted(slices.Values(a.Dirs)) {
-		name := path.Base(each)
-		if !isNodeOf(name, a.Host) {
-			if dir == "" {
-				dir = each
+// Schema is the file in which Mnesia names the nodes of its tables.
+const Schema = "schema.DAT"
+
+// atom matches the name of a node in Erlang's external format, where a byte with the length comes before it.
+var atom = regexp.MustCompile(`[A-Za-z][\w-]*@[\w.-]+`)
+
+// nodesIn returns the names of the nodes in a Schema.
+func nodesIn(schema []byte) (names []string) {
+	for _, at := range atom.FindAllIndex(schema, -1) {
+		for begin := max(at[0], 1); begin < at[1]; begin++ { // the bytes around the name may look like letters too
+			if end := begin + int(schema[begin-1]); end <= at[1] && erlangNode.Match(schema[begin:end]) {
+				names = append(names, string(schema[begin:end]))
 			}
-			continue
-		}
-		found := erlangNode.FindStringSubmatch(name)
-		if !a.Settings.fixesNode(found[1]) && !a.Settings.fixesHost(found[2]) {
-			return each, true
 		}
 	}
-	return dir, false
+	return names
+}
+
+// dirOfHost returns a directory that another machine would not use. That is sure only if it belongs to an Erlang node, whose
+// name is the second result. A directory that is named after the machine alone may belong to a backup server, which has
+// one for each of its clients.
+func (a App) dirOfHost() (dir, node string) {
+	for _, each := range slices.Sorted(slices.Values(a.Dirs)) {
+		name := strings.TrimPrefix(path.Base(each), "Mnesia.")
+		if a.changesWithHost(name) {
+			return each, name
+		}
+		if dir == "" && !isNodeOf(name, a.Host) {
+			dir = each
+		}
+	}
+	for _, each := range slices.Sorted(maps.Keys(a.Mnesia)) {
+		for _, name := range nodesIn(a.Mnesia[each]) {
+			if a.changesWithHost(name) {
+				return each, name
+			}
+		}
+	}
+	return dir, ""
+}
+
+// changesWithHost reports whether the app has taken the name of its node from this machine, and would do that on another.
+func (a App) changesWithHost(name string) bool {
+	if !isNodeOf(name, a.Host) {
+		return false
+	}
+	found := erlangNode.FindStringSubmatch(name)
+	return !a.Settings.fixesNode(found[1]) && !a.Settings.fixesHost(found[2])
 }
 
 // fixesNode reports whether the settings spell a node's name out, as in rabbit@localhost. rabbit@$HOSTNAME does not count.

@@ -13,11 +13,14 @@ import (
 type Service struct {
 	units    []string // without the instance and the suffix
 	settings string   // the pattern of its main file
+	more     string   // the pattern of files that it reads before
 
-	dirKey string              // the setting that names the directory of its state
-	dir    string              // that directory without the setting
-	files  []string            // if it often has no state: patterns of the files that show some
-	keeps  func(Settings) bool // nil: it always keeps its state
+	dirKey  string                  // the setting that names the directory of its state
+	dir     string                  // that directory without the setting
+	files   []string                // if it often has no state: patterns of the files that show some
+	keeps   func(Settings) bool     // nil: it always keeps its state
+	spread  func(Settings) []string // patterns of further files or directories with state
+	scratch []string                // what it writes there is made anew on each machine
 
 	traps    []trap
 	instance string
@@ -68,7 +71,8 @@ var services = []Service{
 		}},
 	},
 	{
-		units: []string{"postfix"},
+		units: []string{"postfix"}, settings: "/etc/postfix/main.cf",
+		dirKey: "queue_directory", dir: "/var/spool/postfix", spread: postfixMail, scratch: []string{"/var/lib/postfix"},
 		traps: []trap{{
 			text: "on a standby, the next copy sets local mail aside, such as that of cron, and the check fails. " +
 				"Add /maildrop/* to copy_except" + seeRecipe + "postfix-with-dovecot",
@@ -77,14 +81,17 @@ var services = []Service{
 	},
 	{
 		units: []string{"dovecot"}, settings: "/etc/dovecot/dovecot.conf",
+		spread: dovecotMail, scratch: []string{"/var/lib/dovecot"},
 		traps: []trap{{
 			text: "Dovecot keeps the mail folders in the homes of its users, which would stay behind in a move. " +
 				"Move them into a directory of the data, and set mail_location" + seeRecipe + "postfix-with-dovecot",
 			isOpen: func(a App) bool {
-				return strings.HasPrefix(a.Settings.value("mail_location"), "mbox:~/") && a.lacks("/home")
+				isInHomes := func(pattern string) bool { return strings.HasPrefix(pattern, homes) }
+				return slices.ContainsFunc(dovecotMail(a.Settings), isInHomes) && a.lacks("/home")
 			},
 		}},
 	},
+	{units: []string{"dnsmasq"}, settings: "/etc/dnsmasq.d/*", more: "/etc/dnsmasq.conf", spread: dnsmasqLeases},
 	{
 		units: []string{"named", "bind9"},
 		files: []string{"/var/lib/bind/*.jnl", "/var/cache/bind/*.nz[df]"},
@@ -104,7 +111,7 @@ var services = []Service{
 		}},
 	},
 	{
-		units: []string{"smbd"}, settings: "/etc/samba/smb.conf",
+		units: []string{"smbd"}, settings: "/etc/samba/smb.conf", files: []string{"/var/lib/samba/private/*db"},
 		traps: []trap{{
 			text: "Samba keeps its users in /var/lib/samba, and their SIDs depend on the name of the host. " +
 				"Have that directory in data, and set netbios name to the present name" + seeRecipe + "samba",
@@ -114,11 +121,6 @@ var services = []Service{
 	{
 		units: []string{"postgresql"}, settings: "/etc/postgresql/%I/postgresql.conf",
 		dirKey: "data_directory", files: []string{"/var/lib/pgsql/data/PG_VERSION"},
-		traps: []trap{{
-			text: "Debian takes settings that a standby sets aside below /etc/postgresql for another cluster, and may start that without regent. " +
-				"Name all of /etc/postgresql in data" + seeRecipe + "postgresql",
-			isOpen: func(a App) bool { return a.Copies(a.Service.SettingsFile(nil)) && !a.Copies("/etc/postgresql/any") },
-		}},
 	},
 	{units: []string{"mariadb", "mysql", "mysqld"}, settings: "/etc/mysql/my.cnf", dirKey: "datadir", files: []string{"/var/lib/mysql/ibdata1"}},
 }
@@ -149,7 +151,9 @@ func redisKeeps(s Settings) bool {
 func mosquittoKeeps(s Settings) bool { return s.value("persistence") == "true" }
 
 // lacks reports whether a directory stays behind, and no other line says so.
-func (a App) lacks(dir string) bool { return !a.Moves(dir) && !slices.Contains(a.State, dir) }
+func (a App) lacks(dir string) bool {
+	return !a.Moves(dir) && !slices.ContainsFunc(a.State, func(p Place) bool { return p.Path == dir })
+}
 
 // Find returns the service of the first name of a unit that it knows, or the zero value.
 func Find(units ...string) Service {
@@ -178,20 +182,32 @@ func (s Service) SettingsFile(args []string) string {
 	return strings.ReplaceAll(s.settings, "%I", strings.ReplaceAll(s.instance, "-", "/"))
 }
 
+// EarlierSettings returns the pattern of the files that the service reads before its main one, or "".
+func (s Service) EarlierSettings() string { return s.more }
+
+// KnowsState reports whether State tells where the service keeps its state.
+func (s Service) KnowsState() bool { return len(s.units) > 0 }
+
+// Scratch returns the directories in which the service writes no state.
+func (s Service) Scratch() []string { return s.scratch }
+
 // State returns where the service keeps its state. A directory counts even while it is empty, because the service may
-// write only when it stops. A pattern stands for its directory, and counts only if it matches a file.
+// write only when it stops. A pattern counts for each directory that it matches, and for that of each file with content.
 func (s Service) State(settings Settings) (dir string, patterns []string) {
 	if s.keeps != nil && !s.keeps(settings) {
 		return "", nil
+	}
+	if s.spread != nil {
+		patterns = s.spread(settings)
 	}
 	if s.dirKey != "" {
 		dir = cmp.Or(settings.value(s.dirKey), s.dir)
 	}
 	switch {
 	case dir == "":
-		return "", s.files
+		return "", slices.Concat(s.files, patterns)
 	case !path.IsAbs(dir): // only the service knows where that is
-		return "", nil
+		return "", patterns
 	}
-	return path.Clean(dir), nil
+	return path.Clean(dir), patterns
 }

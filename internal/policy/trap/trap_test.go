@@ -33,9 +33,7 @@ func TestATrapIsNamedUntilItIsCured(t *testing.T) {
 		{"smbd.service", "netbios name = a", "/srv/share", "/var/lib/samba"},
 		{"smbd.service", "; netbios name = a", "/var/lib/samba", "netbios name"},
 		{"smbd.service", "   netbios name = a", "/var/lib/samba", ""},
-		{"postgresql@15-main.service", "", "/etc/postgresql/15", "all of /etc/postgresql"},
-		{"postgresql@15-main.service", "", "/etc/postgresql", ""},
-		{"postgresql@15-main.service", "", "/var/lib/postgresql", ""},
+		{"dovecot.service", "mail_location = maildir:~/Maildir", "/var/mail", "mail_location"},
 		{"redis-exporter.service", "", "", ""},
 	} {
 		inData := func(file string) bool { return c.data != "" && strings.HasPrefix(file, c.data) }
@@ -99,7 +97,7 @@ func TestOnlyTheNameOfANodeIsSureToBeOfItsHost(t *testing.T) {
 		f, got := Judge(a), ""
 		if strings.Contains(f.Remark(), c.dir) {
 			got = empty
-		} else if len(f.All()) > 0 {
+		} else if len(f.Notes) > 0 {
 			got = note
 		}
 		if got != c.want {
@@ -110,7 +108,7 @@ func TestOnlyTheNameOfANodeIsSureToBeOfItsHost(t *testing.T) {
 
 func TestRabbitMQGetsOneLine(t *testing.T) {
 	f := Judge(App{Service: Find("rabbitmq-server.service"), Host: "a", Dirs: []string{"/var/lib/rabbitmq/mnesia/rabbit@a"}})
-	if len(f.All()) != 1 || !strings.Contains(f.Remark(), "NODENAME") {
+	if len(f.Empty) != 1 || len(f.Notes) > 0 || !strings.Contains(f.Remark(), "NODENAME") {
 		t.Errorf("got %q", f)
 	}
 }

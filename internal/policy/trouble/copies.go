@@ -19,10 +19,14 @@ type Copier int
 const (
 	ByUser Copier = iota
 	ByRegent
+	ByNobody // the app has state that its keys don't name
 )
 
 // MoveWithoutLoss is the advice for an app whose move would lose data.
 func MoveWithoutLoss(by Copier) string {
+	if by == ByNobody {
+		return "To move it with that state, add the lines that regent status --check prints"
+	}
 	if by == ByRegent {
 		return "A move loses nothing while the app runs and its copies work. To see what is wrong, run: regent status"
 	}

@@ -47,6 +47,16 @@ func WouldLose(app policy.App, on, holder node.Name) string {
 	return fmt.Sprintf("%s has only an incomplete copy of the data, so %s would lose its latest writes on %s", on, app, holder)
 }
 
+// Lacks says why a standby can't run an app that has stranded state.
+func Lacks(holder node.Name, dirs []string) string {
+	return fmt.Sprintf("it lacks the state that %s has in %s", holder, strings.Join(dirs, ", "))
+}
+
+// WouldLeave is WouldLose for stranded state.
+func WouldLeave(app policy.App, on, holder node.Name, dirs []string) string {
+	return fmt.Sprintf("%s would start on %s without the state that %s has in %s", app, on, holder, strings.Join(dirs, ", "))
+}
+
 // ToAcceptLoss is the advice for an app that waits for its data.
 func ToAcceptLoss(app policy.App, on node.Name) string {
 	return fmt.Sprintf("To accept the loss, run: regent accept %s --on %s", app, on)

@@ -68,7 +68,8 @@ type Reloader struct {
 	stopped []stoppedUnit // see remarkUnstarted
 	applies atomic.Int32  // see expectStart
 
-	notes unitNotes
+	notes   unitNotes
+	watched sync.Map // policy.App → *watched
 
 	reception reception
 	rechecks  rechecks

@@ -121,6 +121,8 @@ type Settings struct {
 	Abort     func(app policy.App, reason error)
 	Remark    func(machine.Remarked)
 	Log       *slog.Logger
+
+	WatchState func(workload.Definition, *run.Instance) (end func()) // see workload.Host
 }
 
 // Runners knows how to start each app of this node.
@@ -182,6 +184,7 @@ func (a *Runners) makeRunners() {
 	host := workload.Host{
 		Owner: a.Owner, Guard: a.Guard, Pool: a.pool, Logins: a.Logins, Logs: a.Logs, Handovers: a.Handovers, Stamps: a.Stamps, Copies: a.Copies,
 		Deadline: a.Deadline, Abort: a.Abort, Remark: a.Remark, Log: a.Log, Files: a.Dirs.files, OtherFiles: a.Dirs.otherFiles,
+		WatchState: a.WatchState,
 	}
 	a.runners, a.cleanups, a.cleanupErrors = maps.Clone(a.runners), maps.Clone(a.cleanups), map[policy.App]error{}
 	for _, app := range a.defs.All() {

@@ -1,19 +1,21 @@
 package apps
 
-// Would each app find its data on another machine? A remark says if not, and so fails the check before and after a move.
+// Would each app find its data on another machine? If not, "regent apply" refuses the app, and a remark fails the check.
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/internal/policy/trap"
 	"github.com/regent/regent/manager/internal/workload"
-	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/machine"
@@ -30,13 +32,13 @@ func (r *Reloader) projectsIn(c *config.Config) []config.App {
 // withStorageIn returns the apps that may get a remark about their data on this node.
 func (r *Reloader) withStorageIn(c *config.Config) []config.App {
 	others := slices.DeleteFunc(slices.Clone(c.Apps), func(a config.App) bool {
-		return a.Compose != "" || a.Unit == "" && len(a.Data) == 0 && len(a.Mounts) == 0
+		return a.Compose != "" || a.Unit == "" && len(a.Command) == 0 && len(a.Data) == 0 && len(a.Mounts) == 0
 	})
 	return append(r.projectsIn(c), others...)
 }
 
 // trapsOf finds nothing unless the app's list has this node and another one. It may hang.
-func (r *Reloader) trapsOf(app workload.Definition) (_ trap.Findings, ok bool) {
+func (r *Reloader) trapsOf(app workload.Definition, traces workload.Traces) (_ trap.Findings, ok bool) {
 	specs := app.Config.Specs
 	if len(specs) == 0 { // files without any list take the lists of the cluster
 		specs = r.Agent.Status().Specs
@@ -45,7 +47,7 @@ func (r *Reloader) trapsOf(app workload.Definition) (_ trap.Findings, ok bool) {
 	if spec == nil || len(spec.Nodes()) < 2 || !slices.Contains(spec.Nodes(), r.Roster.Self) {
 		return trap.Findings{}, true
 	}
-	return workload.Of(app).Traps(spec.Nodes()[0] == r.Roster.Self)
+	return workload.Of(app).Traps(spec.Nodes()[0] == r.Roster.Self || len(traces.Users) > 0, traces)
 }
 
 // watchStorage keeps the remarks about the apps' data current, until ctx ends.
@@ -70,24 +72,44 @@ func (r *Reloader) RemarkStorage(name policy.App) {
 }
 
 func (r *Reloader) remarkStorage(c *config.Config, app workload.Definition) {
-	text, ok := r.storageText(app)
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if ok && c == r.Agent.Config() {
-		r.Runners.Remark(machine.Remarked{App: app.Name, Kind: status.RemarkStorage, Text: text})
+	if w := r.watchedOf(app.Name); w != nil {
+		r.remarkInstance(c, app, w)
+		return
+	}
+	traces := r.earlierTraces(app.Name)
+	traces.Thorough = len(traces.Dirs) > 0 // on a standby, only "regent apply" needs the search
+	if found, ok := r.judgeStorage(app, traces); ok {
+		r.remark(c, app.Name, found.text)
 	}
 }
 
-// storageText fails while Docker or systemd does not answer, so that the old remark stays.
-func (r *Reloader) storageText(app workload.Definition) (text string, ok bool) {
-	if app.Compose != "" {
-		gaps, err := workload.Of(app).StorageGaps()
-		if err != nil || gaps.Remark() != "" {
-			return gaps.Remark(), err == nil || errors.Is(err, fs.ErrNotExist) // a file may have left with the app's disk
-		}
+// remark drops the result of a look that a reload has overtaken.
+func (r *Reloader) remark(c *config.Config, app policy.App, text string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if c == r.Agent.Config() {
+		r.Runners.Remark(machine.Remarked{App: app, Kind: status.RemarkStorage, Text: text})
 	}
-	found, ok := r.trapsOf(app)
-	return found.Remark(), ok
+}
+
+// storageVerdict is the result of a look at one app.
+type storageVerdict struct {
+	text     string   // of the remark
+	stranded []string // what would stay behind
+}
+
+// judgeStorage fails while Docker or systemd does not answer, so that the old remark stays.
+func (r *Reloader) judgeStorage(app workload.Definition, traces workload.Traces) (_ storageVerdict, ok bool) {
+	var gaps storageVerdict
+	if app.Compose != "" {
+		found, err := workload.Of(app).StorageGaps()
+		if err != nil {
+			return storageVerdict{}, errors.Is(err, fs.ErrNotExist) && r.watchedOf(app.Name) == nil // a file may have left with the app's disk
+		}
+		gaps = storageVerdict{found.Remark(), found.Stranded()}
+	}
+	found, ok := r.trapsOf(app, traces)
+	return storageVerdict{cmp.Or(gaps.text, found.Remark()), slices.Concat(gaps.stranded, found.Stranded)}, ok
 }
 
 // renewStorage begins to bring the remarks up to date after a reload. The caller holds r.mu, and calls await() without it.
@@ -104,40 +126,56 @@ func (r *Reloader) renewStorage(old, next *config.Config) (await func(context.Co
 	return func(ctx context.Context) { async.ReceiveWithin(ctx, done, readFileMax) }
 }
 
-// surveyStorage returns what "regent apply" says about the projects of the files. The plan names a project that can't be read.
-func (r *Reloader) surveyStorage(files *config.Config) map[policy.App]string {
-	projects, texts := r.projectsIn(files), map[policy.App]string{}
-	for i, text := range async.Map(projects, func(app config.App) string {
-		found := make(chan string, 1)
-		if samehost.AwaitDisk(readFileMax, func() error {
-			gaps, _ := workload.Of(r.Runners.definition(files, app)).StorageGaps()
-			found <- gaps.Text()
-			return nil
-		}) != nil {
-			return "the node has not found out in time where the project keeps data. Run the command again"
+// surveyStorage returns what "regent apply" refuses and notes about the data of the apps.
+func (r *Reloader) surveyStorage(files *config.Config) map[policy.App]trap.Findings {
+	apps := r.withStorageIn(files)
+	all := map[policy.App]trap.Findings{}
+	for i, found := range async.Map(apps, func(app config.App) trap.Findings {
+		var found trap.Findings
+		done := async.Go(func() { found = r.findingsOf(r.Runners.definition(files, app)) })
+		if !async.ReceiveWithin(context.Background(), done, readFileMax) { // a disk may hang
+			return trap.Findings{Notes: []string{"the node has not found out in time where the app keeps data. Run the command again"}}
 		}
-		return <-found
+		return found
 	}) {
-		if text != "" {
-			texts[projects[i].Name] = text
-		}
+		all[apps[i].Name] = found
 	}
-	return texts
+	return all
 }
 
-// surveyTraps returns a line for each trap of the apps that may move.
-func (r *Reloader) surveyTraps(files *config.Config) map[policy.App][]string {
-	apps := r.withStorageIn(files)
-	all := map[policy.App][]string{}
-	for i, lines := range async.Map(apps, func(app config.App) []string {
-		var found trap.Findings
-		done := async.Go(func() { found, _ = r.trapsOf(r.Runners.definition(files, app)) }) // the plan names a missing unit
-		if !async.ReceiveWithin(context.Background(), done, searchMax) {                    // a disk may hang
-			return nil
+// findingsOf ignores errors, because the plan names a missing unit, and a project that can't be read.
+func (r *Reloader) findingsOf(app workload.Definition) trap.Findings {
+	found, _ := r.trapsOf(app, r.tracesOf(app))
+	if app.Compose == "" {
+		return found
+	}
+	gaps, _ := workload.Of(app).StorageGaps()
+	if len(gaps.Stranded()) > 0 {
+		found.Empty = append(found.Empty, gaps.Text())
+	} else if gaps.Text() != "" {
+		found.Notes = append(found.Notes, gaps.Text())
+	}
+	return found
+}
+
+// surveyFirstData returns config.Survey.First.
+func (r *Reloader) surveyFirstData(files *config.Config) map[policy.App]appdata.Content {
+	data := r.Runners.DataOf(files)
+	apps := slices.Collect(maps.Keys(data))
+	all := map[policy.App]appdata.Content{}
+	for i, content := range async.Map(apps, func(app policy.App) appdata.Content {
+		ctx, cancel := context.WithTimeout(context.Background(), searchMax) // a count that this cuts short still has a result
+		defer cancel()
+		var content appdata.Content
+		done := async.Go(func() { content = r.Runners.Stamps.FirstContent(ctx, app, data[app]) })
+		if !async.ReceiveWithin(context.Background(), done, readFileMax) { // the disk hangs, so the app can't start here
+			return appdata.Content{}
 		}
-		return found.All()
+		return content
 	}) {
-		all[apps[i].Name] = lines
+		if content.Known {
+			all[apps[i]] = content
+		}
 	}
 	return all
 }

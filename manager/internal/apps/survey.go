@@ -10,6 +10,7 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/policy/trap"
 	"github.com/regent/regent/internal/unitnote"
 	"github.com/regent/regent/manager/internal/systemd"
 	"github.com/regent/regent/manager/run/osproc"
@@ -24,25 +25,33 @@ func (r *Reloader) survey(files *config.Config, plan config.Reload) *config.Surv
 	st := r.Agent.Status()
 	s.ClusterSpecs, s.Hashes = st.Specs, files.OwnSettings().Hashed(r.Roster.Keys.Get().Hasher())
 	s.Specs = files.SpecsBeside(st.Specs, st.FirstVoters)
-	storage := async.Go(func() { s.Storage = r.surveyStorage(files) })
+	s.Storage = map[policy.App]string{}
+	var findings map[policy.App]trap.Findings
+	storage := async.Go(func() { findings = r.surveyStorage(files) })
+	first := async.Go(func() { s.First = r.surveyFirstData(files) })
 	copies := async.Go(func() { s.Copies = r.surveyCopies(r.Agent.Config(), files) })
+	var badPatterns map[policy.App][]string
+	patterns := async.Go(func() { badPatterns = r.refusedPatterns(files) })
 	var linkWarnings map[policy.App]string
 	links := async.Go(func() { linkWarnings = r.surveyLinks(files) })
-	var trapWarnings map[policy.App][]string
-	traps := async.Go(func() { trapWarnings = r.surveyTraps(files) })
 	s.Running, s.Unreleased = r.runningUnits(files, plan.Config), r.unreleased(files)
 	s.Unreleased = slices.DeleteFunc(s.Unreleased, func(unit string) bool { // an earlier plan has named the others
 		return !slices.ContainsFunc(r.Agent.Config().Apps, func(a config.App) bool { return a.Unit == unit })
 	})
 	<-storage
+	<-first
 	<-copies
+	<-patterns
 	<-links
-	<-traps
+	for app, texts := range badPatterns {
+		s.Refuse(app, texts...)
+	}
 	for app, text := range linkWarnings {
 		addWarnings(&s, app, text)
 	}
-	for app, texts := range trapWarnings {
-		addWarnings(&s, app, texts...)
+	for app, found := range findings {
+		s.Refuse(app, found.Empty...)
+		addWarnings(&s, app, found.Notes...)
 	}
 	r.surveyRefusals(&s, files)
 	return &s

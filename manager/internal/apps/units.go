@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/regent/regent/internal/async"
@@ -69,7 +70,11 @@ func (a *Runners) keepUnits() {
 		kept[app.Unit] = keeper{wanted, cancel, adopted}
 		log := a.Log.With("app", string(app.Name), "unit", app.Unit)
 		k := osproc.UnitKeeper{Name: app.Unit, StopTimeout: wanted.stopTimeout, OwnTime: wanted.ownTime, Scheduled: wanted.scheduled, Log: log}
+		var wasAdopting atomic.Bool
 		k.Remark = func(kind status.RemarkKind, text string) {
+			if kind == status.RemarkAdopting && wasAdopting.Swap(text != "") && text == "" {
+				a.Copies.Of(app.Name).LookAgain() // before the end of the remark lets another node start
+			}
 			if ctx.Err() == nil {
 				a.Remark(machine.Remarked{App: app.Name, Kind: kind, Text: text})
 			}

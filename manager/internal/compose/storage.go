@@ -11,8 +11,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/regent/regent/internal/policy/trap"
 	"github.com/regent/regent/policy/config"
-	"github.com/regent/regent/policy/config/tree"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -54,6 +54,9 @@ func (b backing) hasOption(name string) bool {
 	return slices.Contains(strings.Split(b.Options["o"], ","), name)
 }
 
+// ofContainer begins an entry of volumes_from that names a container outside the project.
+const ofContainer = "container:"
+
 // store is a volume or a bind mount.
 type store struct {
 	name       config.Storage // the key of a volume, SERVICE:PATH for an anonymous one, or the source of a bind mount
@@ -86,6 +89,14 @@ func (m Model) stores(root string) []store {
 			}
 			s.writable = all[s.name].writable || !v.ReadOnly && !s.hasOption("ro")
 			all[s.name] = s
+		}
+		for _, entry := range m.Services[name].VolumesFrom {
+			if other, ok := strings.CutPrefix(entry, ofContainer); ok {
+				other, mode, _ := strings.Cut(other, ":")
+				s := store{name: config.Storage(ofContainer + other), backing: backing{Driver: ofContainer}}
+				s.writable = all[s.name].writable || mode != "ro"
+				all[s.name] = s
+			}
 		}
 	}
 	return slices.SortedFunc(maps.Values(all), func(a, b store) int { return cmp.Compare(a.name, b.name) })
@@ -160,6 +171,8 @@ func (b backing) refuseStamp(name config.Storage) error {
 	switch {
 	case b.kind() == inMemory:
 		return fmt.Errorf("data names the volume %s, which is only in memory. Remove it from data", name)
+	case b.Driver == ofContainer:
+		return fmt.Errorf("data names %s, but regent can't copy the volumes of another container. In the project's file, replace volumes_from with those volumes, and name them in data", name)
 	case b.kind() == opaque:
 		return fmt.Errorf("data names the volume %s, but regent can't look into its driver, share or device. Mount that on the machine and use a bind mount, or list the volume in disposable", name)
 	}
@@ -171,7 +184,8 @@ type Declared struct {
 	Data, Disposable []config.Storage
 	Mounts           []string // the paths of the disks that move with the app
 	File             string   // the project's own, whose directory may be data too
-	Moves            bool     // the app is distributed
+	Moves            bool     // the app is no job, and may run on several nodes
+	Copies           bool     // it has copy_every
 }
 
 // place is what a machine has at a path.
@@ -184,7 +198,11 @@ type place struct {
 var ofMachine = regexp.MustCompile(`^/(proc|sys|dev|(var/)?run|(usr/)?lib/modules|etc/(localtime|timezone|machine-id)|tmp/\.X11-unix)(/|$)`)
 
 func (s store) keepsData(at place) bool {
-	return s.writable && s.kind() != inMemory && !at.file && (!ofMachine.MatchString(s.dir) || within(s.dir, "/run/media"))
+	isScratch := ofMachine.MatchString(s.dir) || trap.IsScratch(string(s.name))
+	if _, inContainer, isAnonymous := strings.Cut(string(s.name), ":/"); isAnonymous && s.name.IsVolume() {
+		isScratch = trap.IsScratch("/" + inContainer)
+	}
+	return s.writable && s.kind() != inMemory && !at.file && (!isScratch || within(s.dir, "/run/media"))
 }
 
 func within(file, dir string) bool {
@@ -193,9 +211,13 @@ func within(file, dir string) bool {
 
 // Gaps are the differences between a project and what its app says.
 type Gaps struct {
-	unnamed []string // describes the stores that nothing covers
-	unknown []string // describes the entries that match no store
-	lines   []string // the keys that would cover all stores
+	unnamed  []string // describes the stores that nothing covers
+	stranded []string // their names
+	unknown  []string // describes the entries that match no store
+	lines    []string // the keys that would cover all stores
+
+	anonymous   []config.Storage // the unnamed volumes that regent can't copy
+	needsCopies bool
 }
 
 func (d Declared) gaps(all []store, look func(path string) place) (g Gaps) {
@@ -243,6 +265,7 @@ func (d Declared) gaps(all []store, look func(path string) place) (g Gaps) {
 			continue
 		}
 		g.unnamed = append(g.unnamed, s.describe(places[s.name]))
+		g.stranded = append(g.stranded, string(s.name))
 		if s.kind() == opaque || s.dir != "" && (config.Mount{Path: s.dir}).HidesSystem() { // "data" would be refused
 			moreDisposable = append(moreDisposable, s.name)
 		} else {
@@ -250,11 +273,15 @@ func (d Declared) gaps(all []store, look func(path string) place) (g Gaps) {
 		}
 	}
 	g.lines = slices.Concat(line("data", data, moreData), line("disposable", disposable, moreDisposable))
+	g.anonymous = slices.DeleteFunc(slices.Clone(moreData), func(s config.Storage) bool { return !s.IsVolume() || !strings.Contains(string(s), ":") })
+	g.needsCopies = len(moreData) > 0 && len(d.Data) == 0 && !d.Copies // an app with other data has chosen who copies it
 	return g
 }
 
 func (s store) describe(at place) string {
-	if s.name.IsVolume() {
+	if s.Driver == ofContainer {
+		return "the volumes_from " + string(s.name) + " (to keep them, list those volumes in the project's file instead)"
+	} else if s.name.IsVolume() {
 		return "the volume " + string(s.name)
 	} else if at.missing { // it may be a file that somebody has not copied
 		return s.dir + " (missing, so Docker makes a directory)"
@@ -262,33 +289,33 @@ func (s store) describe(at place) string {
 	return s.dir
 }
 
-var (
-	plainInYAML = regexp.MustCompile(`^[a-zA-Z/][\w./-]*$`)
-	wordOfYAML  = regexp.MustCompile(`(?i)^(y|n|yes|no|on|off|true|false|null)$`)
-)
-
 // line returns a key with its old and its new entries, or nothing if none is new.
 func line(key string, old, added []config.Storage) []string {
 	if len(added) == 0 {
 		return nil
 	}
-	var words []string
-	for _, entry := range slices.Concat(old, added) {
-		word := string(entry)
-		if !plainInYAML.MatchString(word) || wordOfYAML.MatchString(word) {
-			word = tree.Value{Kind: tree.String, Text: word}.JSON()
-		}
-		words = append(words, word)
-	}
-	return []string{key + ": [" + strings.Join(words, ", ") + "]"}
+	return []string{config.StorageLine(key, slices.Concat(old, added))}
 }
+
+// Stranded returns the volumes and directories that would stay behind in a move.
+func (g Gaps) Stranded() []string { return g.stranded }
 
 // Text names the gaps and the way out. It is empty if there are none.
 func (g Gaps) Text() string {
 	if len(g.unnamed) > 0 {
-		return g.cause(3) + ". List what may be lost in disposable. To keep the rest, give the app: " + strings.Join(g.lines, " and ")
+		return g.cause(3) + ". List what may be lost in disposable. " + g.copiesAdvice() + "To keep the rest, give the app: " + strings.Join(g.lines, " and ")
 	} else if len(g.unknown) > 0 {
 		return g.cause(len(g.unknown)) + ". Correct or remove that"
+	}
+	return ""
+}
+
+func (g Gaps) copiesAdvice() string {
+	switch {
+	case len(g.anonymous) > 0:
+		return "copy_every can copy " + status.JoinFirst(g.anonymous, 3, ", ") + " only if you move its files to a volume with a name. "
+	case g.needsCopies:
+		return "Add copy_every: 10s, unless all machines share that storage. "
 	}
 	return ""
 }

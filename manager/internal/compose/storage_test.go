@@ -61,8 +61,9 @@ func TestWhichStoresNeedAPlace(t *testing.T) {
 		{"/running|/run/media/usb|/etc/letsencrypt|/srv/new", "", "data: [/etc/letsencrypt, /run/media/usb, /running, /srv/new]", ""},
 		{"db|db:ro", "", "data: [db]", ""},
 		{`/srv/my files|/srv/a, "b": #c|/srv/$ü|no|1`, "", `data: ["/srv/$ü", "/srv/a, \"b\": #c", "/srv/my files", "1", "no"]`, ""},
-		{"/|/tmp|plugin|block|db", "", "data: [db] and disposable: [/, /tmp, block, plugin]", ""},
-		{"/|/tmp|/tmp/a|/srv/a|db", "disposable: [/, /tmp]", "data: [/srv/a, /tmp/a, db]", ""},
+		{"/|/tmp|plugin|block|db", "", "data: [db] and disposable: [/, block, plugin]", ""},
+		{"/|/tmp|/tmp/a|/srv/a|db", "disposable: [/, /tmp]", "data: [/srv/a, db]", ""},
+		{"/var/log/web|/srv/web/logs|/srv/web/cache|/srv/web/catalog", "", "data: [/srv/web/catalog]", ""},
 		{"/disk|/disk/a|ondisk|/srv/todisk|/disk2", "", "data: [/disk2]", ""},
 		{"db|ext|bound|", `data: [web_db, my.ext, /srv/bound], disposable: "s:/t3"`, "", ""},
 		{"db", "data: /var/lib/docker/volumes/web_db/_data", "", ""},
@@ -101,7 +102,7 @@ func TestTheVolumesOfAnImageCountUnlessSomethingIsMountedThere(t *testing.T) {
 		"b": {"volumes_from": ["a:ro", "container:other"]}}}`)}
 	m.Services["a"].image.Config.Volumes = map[string]struct{}{"/bound": {}, "/ram": {}, "/tmp": {}, "/data/": {}}
 	m.Services["b"].image.Config.Volumes = map[string]struct{}{"/bound": {}, "/data": {}, "/own": {}}
-	if got := declare(t, "").gaps(m.stores("/"), lookAtExample).lines; fmt.Sprint(got) != `[data: ["a:/data", "b:/own"]]` {
+	if got := declare(t, "").gaps(m.stores("/"), lookAtExample).lines; fmt.Sprint(got) != `[data: ["a:/data", "b:/own"] disposable: ["container:other"]]` {
 		t.Errorf("got %s", got)
 	}
 }

@@ -36,6 +36,8 @@ type Copier struct {
 	packagesWait appdata.PackagesWait // the turn guards these two
 	isPackaged   *bool                // nil: nobody has asked since the package manager has begun
 
+	first firstLook
+
 	commitBegan atomic.Pointer[time.Time] // nil: none is under way
 	lastLook    atomic.Pointer[appdata.Report]
 

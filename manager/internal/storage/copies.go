@@ -36,6 +36,8 @@ type Data struct {
 	PauseMax  time.Duration // for the whole group; 0: no instants
 	InProcess bool          // a member of the group is written in Go
 
+	HasPackagedUnit bool // see trap.OriginOf
+
 	KeepsNumbers func(context.Context) (bool, error) // do the owners of files keep their numbers, not their names?
 
 	HasProject  bool                        // one of the Paths has the files that describe the volumes

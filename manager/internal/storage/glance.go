@@ -15,7 +15,7 @@ import (
 
 // A node repeats a glance as long as it runs, so these limits keep it at a few milliseconds.
 const (
-	glanceDepth   = 4
+	glanceDepth   = 8
 	glanceDirsMax = 200
 	glanceNames   = 5000
 )
@@ -23,6 +23,14 @@ const (
 // Glance calls visit() for the entries below some directories, level by level. It opens no file, and follows no link
 // below the top. It skips what it can't read, and blocks if a disk hangs.
 func Glance(ctx context.Context, dirs []string, visit func(path string, entry fs.DirEntry)) {
+	Explore(ctx, dirs, func(path string, entry fs.DirEntry) bool {
+		visit(path, entry)
+		return true
+	})
+}
+
+// Explore is like Glance, but visit() chooses the directories that it enters.
+func Explore(ctx context.Context, dirs []string, visit func(path string, entry fs.DirEntry) (enter bool)) {
 	opened, seen := 0, 0
 	for range glanceDepth {
 		var below []string
@@ -30,7 +38,7 @@ func Glance(ctx context.Context, dirs []string, visit func(path string, entry fs
 			if opened == glanceDirsMax || seen >= glanceNames || ctx.Err() != nil {
 				return
 			}
-			entries := firstEntries(dir)
+			entries := FirstEntries(dir)
 			opened++
 			seen += len(entries)
 			for _, entry := range entries {
@@ -38,8 +46,7 @@ func Glance(ctx context.Context, dirs []string, visit func(path string, entry fs
 					continue
 				}
 				path := filepath.Join(dir, entry.Name())
-				visit(path, entry)
-				if entry.IsDir() {
+				if visit(path, entry) && entry.IsDir() {
 					below = append(below, path)
 				}
 			}
@@ -48,7 +55,8 @@ func Glance(ctx context.Context, dirs []string, visit func(path string, entry fs
 	}
 }
 
-func firstEntries(dir string) []fs.DirEntry {
+// FirstEntries returns the entries of a small directory, and a part of a large one.
+func FirstEntries(dir string) []fs.DirEntry {
 	file, err := os.Open(dir + "/.") // the dot keeps it from opening a pipe or a device
 	if err != nil {
 		return nil

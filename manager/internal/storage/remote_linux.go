@@ -3,15 +3,11 @@ package storage
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/regent/regent/internal/procinfo"
 )
-
-// remoteTypes has the file systems that several machines mount at once. Nobody can tell that of FUSE, so it counts.
-var remoteTypes = []string{"nfs", "nfs4", "cifs", "smb3", "ceph", "gfs2", "ocfs2", "lustre", "afs", "9p", "virtiofs", "beegfs", "gpfs", "fuse"}
 
 // usualTypes saves most looks at a copy from reading the list of all mounts.
 var usualTypes = []uint32{unix.EXT4_SUPER_MAGIC, unix.XFS_SUPER_MAGIC, unix.BTRFS_SUPER_MAGIC}
@@ -28,8 +24,7 @@ func isRemote(mounts []procinfo.Mount, device uint64) bool {
 	number := fmt.Sprintf("%d:%d", unix.Major(device), unix.Minor(device))
 	for _, m := range mounts {
 		if m.Device == number {
-			kind, _, _ := strings.Cut(m.Type, ".")
-			return slices.Contains(remoteTypes, kind)
+			return m.IsRemote()
 		}
 	}
 	return false

@@ -71,14 +71,20 @@ func (c *Copier) watch(ctx context.Context, data Data) {
 	var seen policy.Revision
 	var seenCopy appdata.CopyReport
 	var next time.Time
+	var era int
+	c.first.forget()
 	tell := func(report appdata.Report) {
 		if report != told && ctx.Err() == nil {
 			told = report
-			c.node.Checked(c.app, report)
+			c.first.unlessOutdated(era, func() { c.node.Checked(c.app, report) })
 		}
 	}
 	for pause := time.Duration(0); ctx.Err() == nil; async.ReceiveWithin(ctx, c.changed, min(pause, async.UntilBeat(lookEvery))) {
 		pause = appdata.Never
+		if now := c.first.currentEra(); now != era {
+			era = now
+			told, next = appdata.Report{}, time.Time{}
+		}
 		steering := c.steering.Load()
 		if !steering.Owns {
 			stamps.forgetLack(c.app)
@@ -104,6 +110,11 @@ func (c *Copier) watch(ctx context.Context, data Data) {
 				stamps.KeepIdle(ctx, c.app, data.Dirs)
 			}
 			report = c.Look(ctx, copied, func() appdata.Report { return stamps.Look(ctx, stored.Record, data.Dirs) })
+			if report.Start > 0 || stored.Accepted != "" || steering.Owns {
+				c.first.forget()
+			} else {
+				report.First = c.first.get(era, func() appdata.Content { return stamps.FirstContent(ctx, c.app, data) })
+			}
 		})
 		if !async.ReceiveWithin(ctx, looked, dataAnswerMax) {
 			tell(appdata.Report{State: appdata.Unfit, Problem: "the node can't look at the app's data. Look for a mount that hangs"})

@@ -50,3 +50,6 @@ func Program(string) string { return "" }
 func Launch(context.Context, string) (appdata.Launch, error) {
 	return appdata.Launch{}, systemd.CheckMachine()
 }
+
+// Running finds nothing.
+func Running(string) ([]int, time.Time) { return nil, time.Time{} }

@@ -2,7 +2,10 @@ package unit
 
 import (
 	"path/filepath"
+	"strings"
+	"time"
 
+	"github.com/regent/regent/internal/procinfo"
 	"github.com/regent/regent/manager/internal/systemd"
 )
 
@@ -18,6 +21,8 @@ func ReadOutline(name string) (o Outline, ok bool) {
 	o.Names = append([]string{name, systemd.Property[string](all, "Id")}, systemd.Property[[]string](all, "Names")...)
 	o.Env = systemd.Property[[]string](all, "Environment")
 	o.Commands = commandsOf(all, "ExecStart")
+	o.User = systemd.Property[string](all, "User")
+	o.WorkDir = strings.TrimLeft(systemd.Property[string](all, "WorkingDirectory"), "!-") // these say that it may be missing
 	o.Before = commandsOf(all, "ExecStartPre")
 	for _, entry := range systemd.Property[[][]any](all, "EnvironmentFiles") {
 		file, _ := entry[0].(string)
@@ -27,4 +32,15 @@ func ReadOutline(name string) (o Outline, ok bool) {
 		o.StateDirs = append(o.StateDirs, filepath.Join("/var/lib", dir))
 	}
 	return o, true
+}
+
+// Running returns the processes of a unit that runs without regent, and when it has started.
+func Running(name string) (pids []int, since time.Time) {
+	all, err := readProperties(name, service.Properties)
+	main := int(systemd.Property[uint32](all, "MainPID"))
+	if err != nil || main == 0 {
+		return nil, time.Time{}
+	}
+	const enough = 64
+	return procinfo.Descendants(main, enough), time.UnixMicro(int64(systemd.Property[uint64](all, "InactiveExitTimestamp")))
 }

@@ -37,4 +37,6 @@ type Outline struct {
 	Env       []string
 	EnvFiles  []string // may have wildcards
 	StateDirs []string
+	User      string
+	WorkDir   string
 }

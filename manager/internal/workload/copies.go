@@ -7,6 +7,7 @@ import (
 	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/manager/internal/pause"
 	"github.com/regent/regent/manager/internal/storage"
+	systemdunit "github.com/regent/regent/manager/internal/unit"
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/policy"
 )
@@ -58,8 +59,9 @@ func (w Workload) Copied() storage.Data {
 		Dirs: w.VisibleData(), Paths: d.DataPaths(), IsJob: d.Schedule.IsSet(), Except: d.except(),
 		Every: d.CopyEvery, Bandwidth: int64(d.CopyBandwidth), Databases: d.DatabaseCopies,
 		Group: group, PauseMax: pauseMax, InProcess: d.InGo != nil || d.GroupInGo,
-		NumericIDs: d.Compose != "", // the users of a container are not those of its machine
-		Check:      d.checkCopied, KeepsNumbers: (&ownerRule{def: d}).keepsNumbers,
+		HasPackagedUnit: d.Compose == "" && d.Unit != "" && systemdunit.IsPackaged(d.Unit),
+		NumericIDs:      d.Compose != "", // the users of a container are not those of its machine
+		Check:           d.checkCopied, KeepsNumbers: (&ownerRule{def: d}).keepsNumbers,
 	})
 }
 

@@ -3,6 +3,7 @@ package workload
 // Would the app find its data on another machine? Package trap judges, and this file gathers the facts.
 
 import (
+	"cmp"
 	"context"
 	"io/fs"
 	"maps"
@@ -29,7 +30,7 @@ const (
 
 // Traps judges an app that may move. It fails if systemd does not describe the app's unit. It blocks if a disk hangs.
 // isFirst says that this node is the first in the app's list.
-func (w Workload) Traps(isFirst bool) (_ trap.Findings, ok bool) {
+func (w Workload) Traps(isFirst bool, traces Traces) (_ trap.Findings, ok bool) {
 	var outline systemdunit.Outline
 	if _, isUnit := w.body.(unit); isUnit {
 		if outline, ok = systemdunit.ReadOutline(w.def.Unit); !ok {
@@ -39,8 +40,13 @@ func (w Workload) Traps(isFirst bool) (_ trap.Findings, ok bool) {
 	if w.awaitsSettings(outline, isFirst) {
 		return trap.Findings{}, true
 	}
+	if _, isUnit := w.body.(unit); isUnit && traces.Thorough && len(traces.Users) == 0 { // it may run without regent
+		pids, since := systemdunit.Running(w.def.Unit)
+		traces = traces.WithProcesses(pids)
+		traces.Since = cmp.Or(traces.Since, since)
+	}
 	host, _ := os.Hostname() // without it, no name matches
-	return w.trapsOf(outline, host), true
+	return w.trapsOf(outline, host, traces), true
 }
 
 // awaitsSettings reports whether a disk or the first copy will bring the service's settings, and so perhaps a cure.
@@ -57,22 +63,26 @@ func (w Workload) awaitsSettings(outline systemdunit.Outline, isFirst bool) bool
 	})
 }
 
-func (w Workload) trapsOf(outline systemdunit.Outline, host string) trap.Findings {
+func (w Workload) trapsOf(outline systemdunit.Outline, host string, traces Traces) trap.Findings {
 	ctx, cancel := context.WithTimeout(context.Background(), trapSearchMax)
 	defer cancel()
 	d := w.def
 	a := trap.App{Service: trap.Find(outline.Names...), Host: host, Commands: outline.Commands, Before: outline.Before, Copies: w.isCopied}
 	a.Moves = func(dir string) bool { return d.movesWithApp(dir) || d.isDisposable(dir) }
 	a.Settings = d.trapSettings(a.Service, outline)
-	a.Dirs = w.dirsNamedAfter(ctx, host)
-	if !(disks{d}).groupMayAttach() { // an earlier member may bring the disk with the state
-		a.State = d.stateLeftBehind(ctx, a, outline)
+	if d.Schedule.IsSet() { // what a job writes is no state
+		return trap.Judge(a)
 	}
+	a.Keys = trap.Keys{Data: d.Data, Disposable: d.Disposable, Copies: d.CopyEvery > 0}
+	inData := w.glanceAtData(ctx, host)
+	a.Dirs, a.Mnesia = inData.named, inData.mnesia
+	traces.links = inData.links
+	a.State = w.stateLeftBehind(ctx, a, outline, traces)
 	return trap.Judge(a)
 }
 
 func (d Definition) trapSettings(service trap.Service, outline systemdunit.Outline) (all trap.Settings) {
-	files := append([]string{service.SettingsFile(slices.Concat(outline.Commands...))}, outline.EnvFiles...)
+	files := append([]string{service.EarlierSettings(), service.SettingsFile(slices.Concat(outline.Commands...))}, outline.EnvFiles...)
 	if d.Compose != "" {
 		files = []string{d.Compose, filepath.Join(filepath.Dir(d.Compose), ".env")}
 	}
@@ -109,8 +119,15 @@ func readSettings(pattern string, levels int) (all trap.Settings) {
 	return all
 }
 
-// dirsNamedAfter returns trap.App.Dirs.
-func (w Workload) dirsNamedAfter(ctx context.Context, host string) (found []string) {
+// dataGlance is what lies near the top of an app's data.
+type dataGlance struct {
+	named  []string          // see trap.App.Dirs
+	mnesia map[string][]byte // see trap.App.Mnesia
+	links  []string
+}
+
+func (w Workload) glanceAtData(ctx context.Context, host string) dataGlance {
+	g := dataGlance{mnesia: map[string][]byte{}}
 	var tops []string
 	for _, dir := range w.def.stamped() {
 		path, err := dir.Locate(ctx)
@@ -124,51 +141,68 @@ func (w Workload) dirsNamedAfter(ctx context.Context, host string) (found []stri
 		defer cancel()
 	}
 	storage.Glance(ctx, tops, func(path string, entry fs.DirEntry) {
+		if entry.Name() == trap.Schema && entry.Type().IsRegular() {
+			g.mnesia[filepath.Dir(path)] = storage.ReadBeginning(path, settingsSizeMax)
+		}
+		if entry.Type() == fs.ModeSymlink {
+			g.links = append(g.links, path)
+		}
 		if !entry.IsDir() || !trap.MayNameHost(entry.Name(), host) {
 			return
 		}
 		has := func(name string) bool { return !disk.Missing(filepath.Join(path, name)) }
 		if !trap.NeedsProof(entry.Name()) || slices.ContainsFunc(trap.NodeFiles(), has) {
-			found = append(found, path)
+			g.named = append(g.named, path)
 		}
 	})
-	return found
+	return g
 }
 
 // stateLeftBehind returns trap.App.State. It touches no directory that moves, because that may be on a disk of the app.
-func (d Definition) stateLeftBehind(ctx context.Context, a trap.App, outline systemdunit.Outline) (found []string) {
-	stays := func(dir string) bool {
-		isNamed := slices.ContainsFunc(found, func(other string) bool { return appdata.Overlap(dir, other) })
-		return dir != "" && !isNamed && !a.Moves(dir) && storage.IsLocalDir(dir)
+func (w Workload) stateLeftBehind(ctx context.Context, a trap.App, outline systemdunit.Outline, traces Traces) (state []trap.Place) {
+	d := w.def
+	var found []string
+	mayAttach := disks{d}.groupMayAttach() // an earlier member may bring the disk with the state
+	if !mayAttach {
+		found = knownState(a)
 	}
-	for _, dir := range outline.StateDirs {
-		if stays(dir) && d.hasContent(ctx, dir) {
-			found = append(found, dir)
-		}
+	if w.HasProcesses() && d.Compose == "" && (!mayAttach || len(traces.Processes) > 0) {
+		found = append(found, d.newStateSearch(traces, outline).find(ctx)...)
 	}
+	for _, each := range trap.Outermost(found) {
+		info, err := os.Stat(each)
+		state = append(state, trap.Place{Path: each, IsFile: err == nil && !info.IsDir()})
+	}
+	return state
+}
+
+// knownState returns the directories that the table of services names.
+func knownState(a trap.App) (found []string) {
+	stays := func(dir string) bool { return dir != "" && !a.Moves(dir) && storage.IsLocalDir(dir) }
 	dir, patterns := a.Service.State(a.Settings)
 	if stays(dir) {
 		found = append(found, dir)
 	}
 	for _, pattern := range patterns {
-		if dir := filepath.Dir(pattern); stays(dir) {
-			if files, _ := filepath.Glob(pattern); len(files) > 0 {
-				found = append(found, dir)
+		fixed, _, _ := strings.Cut(pattern, "/*")
+		if a.Moves(fixed) && !strings.Contains(pattern, "*/") {
+			continue
+		}
+		matches, _ := filepath.Glob(pattern)
+		for _, match := range matches {
+			if a.Moves(match) {
+				continue
+			}
+			info, err := os.Stat(match)
+			if err == nil && hasContent(info) {
+				match = filepath.Dir(match)
+			}
+			if stays(match) {
+				found = append(found, match)
 			}
 		}
 	}
 	return found
-}
-
-// hasContent counts neither empty files, such as locks, nor disposable ones.
-func (d Definition) hasContent(ctx context.Context, dir string) (has bool) {
-	storage.Glance(ctx, []string{dir}, func(path string, entry fs.DirEntry) {
-		if !has && entry.Type().IsRegular() {
-			info, err := entry.Info()
-			has = err == nil && info.Size() > 0 && !d.isDisposable(path)
-		}
-	})
-	return has
 }
 
 // isDisposable reports whether the key "disposable" covers all of a path.
@@ -179,15 +213,12 @@ func (d Definition) isDisposable(path string) bool {
 	})
 }
 
-// movesWithApp reports whether the data or a disk of the app's group has a directory, or a part of it. Who names only a
-// part has made a choice. A job may use the data of the app that it follows.
+// movesWithApp reports whether the data or a disk of the app's group has a directory, or a part of it.
+// The table of services asks this: who names only a part of such a directory has made a choice.
 func (d Definition) movesWithApp(dir string) bool {
-	group := d.Config.Together(d.Name)
 	var named []string
-	for _, app := range d.Config.Apps {
-		if app.Name == d.Name || slices.Contains(group, app.Name) || slices.Contains(d.With, app.Name) {
-			named = append(named, dirsOf(app)...)
-		}
+	for _, app := range d.mates() {
+		named = append(named, dirsOf(app)...)
 	}
 	if slices.ContainsFunc(named, func(other string) bool { return appdata.Overlap(dir, other) }) {
 		return true

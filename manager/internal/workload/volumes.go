@@ -126,8 +126,9 @@ func (w Workload) AwaitsProject() bool {
 // StorageGaps compares the app's Compose project with its keys "mount", "data" and "disposable". It blocks if a disk hangs.
 func (w Workload) StorageGaps() (compose.Gaps, error) {
 	d := w.def
-	declared := compose.Declared{Data: d.Data, Disposable: d.Disposable, File: d.Compose}
-	_, declared.Moves = d.Config.Spec(d.Name)
+	declared := compose.Declared{Data: d.Data, Disposable: d.Disposable, File: d.Compose, Copies: d.CopyEvery > 0}
+	spec, hasList := d.Config.Spec(d.Name)
+	declared.Moves = hasList && len(spec.Nodes()) > 1 && !d.Schedule.IsSet()
 	for _, m := range d.disksAtStart() {
 		declared.Mounts = append(declared.Mounts, m.Path)
 	}

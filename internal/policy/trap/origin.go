@@ -1,0 +1,50 @@
+package trap
+
+// Which files in an app's first data may a package have made? appdata.Rivals needs that.
+
+import (
+	"path"
+	"regexp"
+	"strings"
+)
+
+// Origin says who may have filled a directory on a machine where the app has never served.
+type Origin int
+
+// The origins.
+const (
+	ByAdmin   Origin = iota // no package puts files there
+	ByPackage               // it prepares the state of its service
+	InEtc                   // it brings or generates settings
+)
+
+// OriginOf judges a directory by its path, its owner, and by whether a package has brought the app's unit.
+func OriginOf(dir string, hasPackagedUnit bool, owner int) Origin {
+	switch {
+	case strings.HasPrefix(dir, "/etc/"):
+		return InEtc
+	case strings.HasPrefix(dir, "/var/") && !ofVolume.MatchString(dir) && (hasPackagedUnit || IsServiceUser(owner)):
+		return ByPackage
+	}
+	return ByAdmin
+}
+
+var welcomePage = regexp.MustCompile(`<title>\s*(Welcome to nginx!|Apache2 \w+ Default Page|Welcome page<|Caddy works!)`)
+
+// Counts reports whether a file may tell one set of data from another. Its path is relative, and its content may be missing.
+func (o Origin) Counts(f File, content []byte) bool {
+	isUnpacked := o == InEtc && f.Changed.Nanosecond() == 0 // dpkg and rpm keep whole seconds, which no edit does
+	isWelcome := strings.HasPrefix(path.Base(f.Path), "index.") && welcomePage.Match(content)
+	return !isUnpacked && !isWelcome && !isScratchFile(f.Path)
+}
+
+// IsInstalled reports whether a file looks like a part of a program or of its settings, which an admin puts on all machines.
+func (f File) IsInstalled() bool {
+	isOfTool := func(name string) bool { return programDir.MatchString(name) }
+	for name := range strings.SplitSeq(path.Dir(f.Path), "/") {
+		if isOfTool(name) {
+			return true
+		}
+	}
+	return f.isProgram() || settingsFile.MatchString(path.Base(f.Path))
+}

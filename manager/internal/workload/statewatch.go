@@ -1,0 +1,50 @@
+package workload
+
+import (
+	"fmt"
+
+	"github.com/regent/regent/internal/procinfo"
+	"github.com/regent/regent/manager/run"
+)
+
+// stateWatch is the promise that the node looks for the state of an instance, and once more after its end.
+type stateWatch struct{ Definition }
+
+// stateWatchOf leaves out jobs, and the apps whose files the node can't tell from its own.
+func stateWatchOf(d Definition) []Resource {
+	if d.Schedule.IsSet() || !(Workload{body: bodyOf(d)}).HasProcesses() {
+		return nil
+	}
+	return []Resource{stateWatch{d}}
+}
+
+func (stateWatch) Refusal() error     { return nil }
+func (stateWatch) Problems() Problems { return nil }
+
+func (w stateWatch) Take(h Host, i *run.Instance, s run.Start) (func() error, error) {
+	i.VetoFreeze(func(pids []int) error {
+		if file := procinfo.WritesRemotely(pids); file != "" { // only a kill closes it, which writes its pages and frees its locks
+			return fmt.Errorf("it writes to %s on a network file system", file)
+		}
+		return nil
+	})
+	if h.WatchState == nil || s.Session == "" { // a local app never moves
+		return nil, nil
+	}
+	end := h.WatchState(w.Definition, i)
+	return func() error {
+		end()
+		return nil
+	}, nil
+}
+
+// ProcessesOf returns the processes of an instance.
+func (w Workload) ProcessesOf(i *run.Instance) []int {
+	if pids := i.Processes(); len(pids) > 0 { // its cgroup also has those that went to the background
+		return pids
+	}
+	if _, isCommand := w.body.(command); isCommand && i.PID() == 0 {
+		return nil
+	}
+	return w.processes(i.PID())
+}

@@ -165,6 +165,7 @@ func (w *World) getsStuck(r *run) bool {
 func (w *World) runUp(r *run) {
 	r.up = true
 	w.writeData(r)
+	w.lookForState(r)
 	w.check.Up(r.pid, r.run)
 	if mean := r.knobs.CrashMean; mean > 0 && w.round.faults {
 		w.plan(r, w.apps.mean(mean), pick(w.apps, endCrashed, endCrashed, endExited))
@@ -196,6 +197,7 @@ func (w *World) runGone(r *run) {
 		return
 	}
 	w.releaseData(r)
+	w.findState(r)
 	wd := a.warden
 	w.tellWarden(wd, func() { wd.proof.Remove(r.id) })
 	if !r.local() && w.cleanupFails(a, r.app) {

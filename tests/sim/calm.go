@@ -74,6 +74,9 @@ func (w *World) rest() {
 		w.moveAtRest(how)
 		return
 	}
+	if w.check.Err() == nil && w.Knobs.Stranded {
+		w.checkStrandedAtRest()
+	}
 	if w.check.Err() == nil && w.Knobs.Settings && !w.Knobs.Kept && w.settings.happens(0.5) {
 		w.loseOwnerAtRest(how)
 		return
@@ -393,7 +396,7 @@ func (w *World) standing(how rest, i int) checkers.Standing {
 		}
 		switch {
 		case w.Knobs.lacks(a.name, i) || b.Unable == status.StandingDisk || b.Unable == status.StandingNoRecords: // the node can't run the app
-		case w.dataBars(a, s.App):
+		case w.dataBars(a, s.App), w.stateBars(a, s.App):
 		case b.Unable != "":
 			st.Barred = append(st.Barred, n)
 		case b.Started && a.heartbeat.Session != "":

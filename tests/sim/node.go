@@ -34,7 +34,10 @@ type simNode struct {
 	differs  map[policy.App]bool   // as its machine has been told
 	unclean  map[policy.App]string // the errors of failed cleanups, as stored on the node's disk
 
-	knowledge      // only with Knobs.Copies
+	knowledge // only with Knobs.Copies
+
+	looks     map[policy.App]stateLook // these two only with Knobs.Stranded
+	claimed   map[policy.App]policy.Epoch
 	downUntil Time // see keepDown
 	copyFault copyFault
 
@@ -103,6 +106,8 @@ func (w *World) boot(a *simNode) {
 	w.auditLater(a)
 	w.checkEligibility(a)
 	w.compareSettings(a)
+	a.looks = map[policy.App]stateLook{}
+	a.claimed = map[policy.App]policy.Epoch{}
 	w.watchData(a)
 	w.startWarden(a, w.faulty.between(5*time.Millisecond, 300*time.Millisecond))
 }

@@ -30,12 +30,16 @@ var (
 	flagDuration = flag.Duration("duration", 0, "TestSim: begin no simulation after this much real time")
 	flagRehearse = flag.Bool("rehearse", false, "TestSim and TestSeed: operators also rehearse apps")
 	flagSettings = flag.Bool("settings", false, "TestSim and TestSeed: the settings of the nodes differ at times, and get typos")
+	flagStranded = flag.Bool("stranded", false, "TestSim and TestSeed: apps make state that nobody copies")
 	flagCopies   = flag.Bool("copies", false, "TestSim and TestSeed: the apps write data, and the standbys copy it")
 	flagKept     = flag.Bool("kept", false, "TestSim and TestSeed: like -copies, but regent keeps the copies in all seeds, not only in some")
 )
 
 // knobsByFlags is NewKnobs with the settings that no seed selects.
 func knobsByFlags(seed uint64) *Knobs {
+	if *flagStranded {
+		return withStrandedState(seed)
+	}
 	if *flagSettings {
 		return withSettings(seed)
 	}
@@ -219,6 +223,8 @@ func failure(seed uint64, hours float64, knobs func(uint64) *Knobs) string {
 		flags = fmt.Sprintf(" -hours=%g", hours)
 	}
 	switch {
+	case k.Stranded:
+		flags += " -stranded"
 	case k.Settings:
 		flags += " -settings"
 	case k.Kept:

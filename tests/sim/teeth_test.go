@@ -37,6 +37,7 @@ type tooth struct {
 	copies    bool // the simulation counts lost writes
 	kept      bool // and regent keeps the copies
 	settings  bool // the simulation has settings that differ
+	stranded  bool // the simulation has state that nobody copies
 }
 
 // edit replaces the only occurrence of edit.old with edit.new. The file's path is relative to the
@@ -61,7 +62,7 @@ func TestTeeth(t *testing.T) {
 		t.Skip("takes minutes: make teeth")
 	}
 	parallel := make(chan struct{}, min(2, runtime.GOMAXPROCS(0)))
-	for _, tt := range slices.Concat(teeth, witnessTeeth, freezeTeeth, packageTeeth, voterTeeth, singletonTeeth, slewTeeth, jobTeeth, reachTeeth, dataTeeth, keptTeeth, rehearsalTeeth, settingsTeeth) {
+	for _, tt := range slices.Concat(teeth, witnessTeeth, freezeTeeth, packageTeeth, voterTeeth, singletonTeeth, slewTeeth, jobTeeth, reachTeeth, dataTeeth, keptTeeth, rehearsalTeeth, settingsTeeth, strandedTeeth) {
 		if !strings.Contains(tt.name, *flagToothRun) {
 			continue
 		}
@@ -80,7 +81,7 @@ func TestTeeth(t *testing.T) {
 
 // TestTeethFit checks that each edit still matches exactly one place in the source, and that the named tests exist.
 func TestTeethFit(t *testing.T) {
-	for _, tt := range slices.Concat(teeth, witnessTeeth, freezeTeeth, packageTeeth, voterTeeth, singletonTeeth, slewTeeth, jobTeeth, reachTeeth, dataTeeth, keptTeeth, rehearsalTeeth, settingsTeeth) {
+	for _, tt := range slices.Concat(teeth, witnessTeeth, freezeTeeth, packageTeeth, voterTeeth, singletonTeeth, slewTeeth, jobTeeth, reachTeeth, dataTeeth, keptTeeth, rehearsalTeeth, settingsTeeth, strandedTeeth) {
 		files, err := tt.apply("../..")
 		if err != nil {
 			t.Errorf("%s: %v", tt.name, err)
@@ -143,7 +144,7 @@ func (tt *tooth) search(t *testing.T, bin string, from int) {
 	t.Helper()
 	seeds, args := singletonSeeds, []string{"-test.run", "^TestSim$", "-test.v", "-test.timeout", "1h", fmt.Sprint("-from=", from)}
 	if !tt.singleton {
-		seeds, args = tt.skip+toothSeeds, append(args, fmt.Sprint("-hours=", toothHours), fmt.Sprint("-rehearse=", tt.rehearse), fmt.Sprint("-copies=", tt.copies), fmt.Sprint("-kept=", tt.kept), fmt.Sprint("-settings=", tt.settings))
+		seeds, args = tt.skip+toothSeeds, append(args, fmt.Sprint("-hours=", toothHours), fmt.Sprint("-rehearse=", tt.rehearse), fmt.Sprint("-copies=", tt.copies), fmt.Sprint("-kept=", tt.kept), fmt.Sprint("-settings=", tt.settings), fmt.Sprint("-stranded=", tt.stranded))
 	}
 	run := exec.CommandContext(t.Context(), bin, append(args, fmt.Sprint("-seeds=", seeds+1-from))...)
 	run.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=400")

@@ -56,6 +56,9 @@ type World struct {
 	datasets map[policy.App]*dataset // only with Knobs.Copies
 	claims   map[string]bool         // by the ID of the write; see noteClaim
 
+	stranded     chance
+	judgedWrites map[string]bool // by the ID of the write; see checkStranded
+
 	writeBefore []int // for each write of an app, the one before it in the same directory
 	copiesEnd   Time  // when the last copy of a storm ends
 
@@ -176,6 +179,7 @@ func New(seed uint64, k *Knobs) *World {
 		versions: newChance(seed, streamVersions), pulses: newChance(seed, streamPulses), checks: newChance(seed, streamChecks), data: newChance(seed, streamData),
 		frosts: newChance(seed, streamFrosts), rehearsals: newChance(seed, streamRehearsals), leads: map[policy.App]*lead{}, asks: map[string]bool{},
 		settings: newChance(seed, streamSettings), askedBy: map[string]bool{},
+		stranded: newChance(seed, streamStranded), judgedWrites: map[string]bool{},
 		processes: make([]process, 1), pidOf: map[policy.Nonce]checkers.PID{},
 		calls: map[machine.CallID]call{}, runs: map[uint64]*run{},
 		everStopped: map[policy.App]bool{}, confirmed: map[string]bool{}, blocks: map[policy.App]block{},
@@ -363,6 +367,7 @@ func (w *World) turn(a *simNode) {
 	events := a.inbox
 	a.inbox = nil
 	a.noteVerdicts(events)
+	a.noteLooks(events)
 	var actions []machine.Action
 	checkPreview := w.previewDrain(a, events)
 	if w.timeStep == nil {
@@ -427,6 +432,7 @@ func (w *World) perform(a *simNode, act machine.Action) {
 		w.checkAsk(a, act)
 		w.checkRehearsalWrite(a, act)
 		w.noteClaim(a, act)
+		w.checkStranded(a, act)
 		w.send(a, act)
 	case machine.Read:
 		w.read(a, act)

@@ -1,0 +1,17 @@
+package model_test
+
+import (
+	"testing"
+
+	"github.com/regent/regent/tests/model"
+	"github.com/regent/regent/tests/model/stranded"
+)
+
+func TestNoAppMovesAwayFromStrandedState(t *testing.T) {
+	holds(t, &stranded.Model{})
+	for _, flaw := range []stranded.Flaw{stranded.NoLastLook, stranded.ReleasesSilent, stranded.GivesUpLost, stranded.WritesBlindly} {
+		if v := model.Explore(&stranded.Model{Flaw: flaw}); v.Broken == "" {
+			t.Errorf("%s: expected the app to move: %v", flaw, v)
+		}
+	}
+}

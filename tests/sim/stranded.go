@@ -1,0 +1,98 @@
+package sim
+
+import (
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
+)
+
+// With Knobs.Stranded, some instances make state that nobody copies, while they run or as they end. An admin cures that
+// now and then. Nobody accepts a loss.
+//
+//	T1  no node claims an app whose record says that another node has such state
+//	T2  a release has all that the owner has found under its claim
+//	T3  at rest, so has the record of an app that runs
+
+// stateLook is what a node has told its state machine last about one app.
+type stateLook struct {
+	epoch    policy.Epoch
+	hasState bool
+}
+
+// lookForState runs for as long as an instance. An older version does not look.
+func (w *World) lookForState(r *run) {
+	if !w.Knobs.Stranded || r.local() || r.node.old || w.Knobs.isJob(r.app) {
+		return
+	}
+	w.after(w.stranded.scale(100*time.Millisecond, 30*time.Second), func() {
+		if !r.gone && !r.orphan {
+			w.findState(r)
+			w.lookForState(r)
+		}
+	})
+}
+
+// findState is also called between the end of an instance and its report.
+func (w *World) findState(r *run) {
+	if !w.Knobs.Stranded || r.local() || r.node.old || w.Knobs.isJob(r.app) || !w.round.faults || !r.up {
+		return
+	}
+	found := machine.StateFound{App: r.app}
+	if w.stranded.happens(0.5) {
+		found.Dirs = []string{"/state"}
+	}
+	w.tell(r.node, 0, found)
+}
+
+// noteLooks is called with the inputs of a step.
+func (a *simNode) noteLooks(events []machine.Input) {
+	for _, ev := range events {
+		if found, ok := ev.(machine.StateFound); ok {
+			a.looks[found.App] = stateLook{a.claimed[found.App], len(found.Dirs) > 0}
+		}
+	}
+}
+
+// checkStranded is called once for each request, because a node repeats a write that has got no answer.
+func (w *World) checkStranded(a *simNode, act machine.Write) {
+	rec := act.Write.Record.App
+	if !w.Knobs.Stranded || rec == nil || w.judgedWrites[act.Write.ID] {
+		return
+	}
+	w.judgedWrites[act.Write.ID] = true
+	switch look := a.looks[rec.App]; act.Op {
+	case machine.OpClaim:
+		a.claimed[rec.App] = rec.Owner.Epoch
+		if holder := rec.Stranded.Node; holder != "" && holder != a.name {
+			w.check.Fail("T1", "%s claims %s, although %s has its state", a.name, rec.App, holder)
+		}
+	case machine.OpRelease:
+		if look.hasState && look.epoch == rec.Owner.Epoch && rec.Stranded.Node != a.name {
+			w.check.Fail("T2", "%s releases %s, and does not say that it has state", a.name, rec.App)
+		}
+	}
+}
+
+// checkStrandedAtRest is called at the end of a calm.
+func (w *World) checkStrandedAtRest() {
+	for _, r := range w.allRuns() {
+		look, rec := r.node.looks[r.app], w.appRecord(r.app)
+		if look.hasState && look.epoch == rec.Owner.Epoch && rec.Owner.Node == r.node.name && rec.Stranded.Node != r.node.name {
+			w.check.Fail("T3", "%s has state on %s, but its record does not say so", r.app, r.node.name)
+		}
+	}
+}
+
+// stateBars reports whether the state on another node keeps an app's group from a node.
+func (w *World) stateBars(a *simNode, app policy.App) bool {
+	for _, s := range w.Knobs.Specs {
+		if !w.Knobs.Stranded || w.Knobs.headOf(s.App) != w.Knobs.headOf(app) {
+			continue
+		}
+		if holder := w.appRecord(s.App).Stranded.Node; holder != "" && holder != a.name {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,23 @@
+package sim
+
+// strandedTeeth break the rules for state that nobody copies, and for the first data.
+var strandedTeeth = []tooth{
+	{name: "stranded: a lost holder is given up", by: "T1", also: "I5|I6|why", stranded: true, edits: []edit{
+		{inMachine + "holder.go", "p.Stranded = h.isStranded", ""},
+	}},
+	{name: "stranded: a release forgets the last look", by: "T2", stranded: true, edits: []edit{
+		{inMachine + "owner.go", "a.noteState(rec)\n\tm.handBack", "m.handBack"},
+	}},
+	{name: "stranded: only a release tells of it", by: "T3", stranded: true, edits: []edit{
+		{inMachine + "app.go", "case a.hasNewsOfState() &&", "case false &&"},
+	}},
+	{name: "stranded: a copy of other data counts", pkg: "tests/machinetest", by: "TestCopiesDoNotCarryStrandedState", edits: []edit{
+		{fileCopies, "if h.isStranded || owner == n", "if owner == n"},
+	}},
+	{name: "stranded: the last owner ignores an acceptance", pkg: "tests/machinetest", by: "TestAnOperatorMayGiveStrandedStateUp", edits: []edit{
+		{inMachine + "stranded.go", " && !a.rec.Stranded.Accepted", ""},
+	}},
+	{name: "stranded: the list chooses the first data", pkg: "tests/machinetest", by: "TestTheListDoesNotChooseTheFirstData", edits: []edit{
+		{"internal/policy/appdata/report.go", "state == Fit && r.First.Known", "false"},
+	}},
+}

@@ -110,7 +110,8 @@ func (a *App) ExcerptsOfWhy() []WantedExcerpt {
 func (a *App) ExcerptsOfCommand(began time.Time) []WantedExcerpt {
 	var recent []WantedExcerpt
 	for _, n := range slices.Concat(slices.Concat(a.Nodes...), a.StartedOn) {
-		recent = append(recent, a.excerpts(n, policy.ExcerptExit, policy.ExcerptExitCheck, policy.ExcerptCleanup, policy.ExcerptAnnounce)...)
+		recent = append(recent, a.excerpts(n, ofAttempt...)...)
+		recent = append(recent, a.excerpts(n, policy.ExcerptEligible)...)
 	}
 	for i := range recent {
 		recent[i].Since = began

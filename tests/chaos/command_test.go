@@ -42,7 +42,7 @@ func (c *cluster) watchClient(name string) *allwell.Watcher {
 			return "", errors.New("regent is not meant to serve this client")
 		}
 		out, err := exec.CommandContext(ctx, "nsenter", args...).CombinedOutput() // on the host's thread, it would block the clients
-		if onlyOpenServers.Match(out) { // the external servers of these tests have no logins
+		if onlyOpenServers.Match(out) {                                           // the external servers of these tests have no logins
 			return string(out), nil
 		}
 		return string(out), err

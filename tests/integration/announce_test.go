@@ -124,7 +124,7 @@ func TestARehearsalWaitsForAnnounce(t *testing.T) {
 	c.Write("fail", "node2@lxw")
 	c.Write("clients", "")
 	r := c.Run("rehearse", "myapp", "--yes")
-	if r.Code != 1 || !strings.Contains(r.Out, "failed") || !strings.Contains(r.Out, "401 for (hidden)") {
+	if r.Code != 1 || !strings.Contains(r.Out, "failed") || !strings.Contains(r.ErrOut, "401 for (hidden)") {
 		t.Errorf("got %+v", r)
 	}
 	c.did("start node2", "start node1")

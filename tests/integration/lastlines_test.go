@@ -38,7 +38,7 @@ func TestOutputReachesOnlyThoseWhoMayReadLogs(t *testing.T) {
 
 	sees := func(app string, command ...string) {
 		t.Helper()
-		line := regexp.MustCompile(`(?m)^ *` + app + ` on node1@lxw, last lines.*: SECRET-` + words[app] + `$`)
+		line := regexp.MustCompile(`(?m)^ *` + app + ` on node1@lxw, last lines.* SECRET-` + words[app] + `$`)
 		wait.Seeing(t, strings.Join(command, " ")+" has the last lines of "+app, func() (string, bool) {
 			r := m.Run(command...)
 			return r.Out + r.ErrOut, line.MatchString(r.Out + r.ErrOut)

@@ -55,6 +55,14 @@ func TestCommandThatNeverGetsHealthy(t *testing.T) {
 	}
 }
 
+func TestOutputOfTheCheckStaysOnItsMachine(t *testing.T) {
+	w := newWorld(t)
+	w.write("check", "#!/bin/sh\necho stuck; exit 3\n")
+	w.start(w.run+"--start-timeout 0 --health '{exec: [./check], retries: 1, timeout: 1m}' -- ./app").exits(124, "exit code 3: stuck")
+	w.shows("regent events --app $NAME", `(?m)app_exited.*exit code 3$`)
+	w.shows("regent why $NAME", `(?m)last exit.*exit code 3$`)
+}
+
 func TestStopTimeout(t *testing.T) {
 	w := newWorld(t)
 	owner, _, _ := w.pair(`--stop-timeout 200ms -- ./app 'trap "" TERM; sleep 1000 &'`)

@@ -24,11 +24,14 @@ import (
 // watchHealth returns why the command hangs, or "" when ctx ends.
 func watchHealth(ctx context.Context, c policy.Checks, probe run.Probe) string {
 	warnings := make(chan string, 8) // a full pipe of the log may be the reason why the command hangs
-	defer close(warnings)
-	go func() {
+	printed := async.Go(func() {
 		for text := range warnings {
 			fmt.Fprintln(os.Stderr, "regent:", text)
 		}
+	})
+	defer func() {
+		close(warnings)
+		async.ReceiveWithin(ctx, printed, 100*time.Millisecond) // only the warning has the check's output, and the warden ends soon
 	}()
 	health, began := policy.Health{}, time.Now()
 	for err := range run.Attempts(ctx, c.Health, probe) {

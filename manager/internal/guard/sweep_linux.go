@@ -20,8 +20,8 @@ import (
 )
 
 // sweepName is the name under which packaging/regent.service starts the program when the node has ended. The arguments are
-// the node's flags. Keep both stable: after an upgrade, the new program sweeps behind the old node, and a service file may
-// be older than the program.
+// the node's flags; a service with "regent run" gives none. Keep both stable: after an upgrade, the new program sweeps
+// behind the old node, and a service file may be older than the program.
 const sweepName = "regent-sweep"
 
 // sweepMax limits each wait of the sweep. systemd starts the next node only afterwards, and the cluster may need that node.
@@ -35,6 +35,10 @@ func SweepMain() {
 		return
 	}
 	samehost.Protect()
+	if len(os.Args) == 1 {
+		samehost.SweepCommand()
+		os.Exit(0)
+	}
 	var logQueue spool.Queue
 	sweep(dataDirIn(os.Args[1:]), logQueue.Logger(slog.New(journal.TextHandler(os.Stderr, nil))))
 	logQueue.Flush()

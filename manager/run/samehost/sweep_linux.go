@@ -47,6 +47,13 @@ func (service Cgroup) sweep() (runs []policy.Nonce) {
 	return runs
 }
 
+// SweepCommand is SweepService for a service that has "regent run" and no node. That command has no cgroup of its own.
+func SweepCommand() {
+	if service := Cgroup(version2.home()); service != "" {
+		service.killOrphans()
+	}
+}
+
 func (c Cgroup) children() (all []Cgroup) {
 	entries, _ := os.ReadDir(string(c))
 	for _, e := range entries {
@@ -67,7 +74,7 @@ func (c Cgroup) hasHelper() bool {
 	return slices.ContainsFunc(c.others(), func(pid int) bool { return strings.HasPrefix(procinfo.Name(pid), "Regent-") })
 }
 
-// killOrphans ends what killed helpers have left beside the node, such as a half-done cleanup or mount. While a helper
+// killOrphans ends what killed helpers have left in the cgroup, such as a half-done cleanup or mount. While a helper
 // lives, those processes may be its own.
 func (c Cgroup) killOrphans() {
 	holdsWithin(nodeGrace, func() bool {

@@ -116,7 +116,8 @@ func TestDisksOfCommands(t *testing.T) {
 	m.asRoot(t, "regent stop old")
 	runs()
 
-	t.Log("all processes are killed: the next run must drop what is unsaved")
+	t.Log("all processes are killed, and the service has no sweep: the next run must drop what is unsaved")
+	m.asRoot(t, `printf 'ExecStopPost=\n' >>/run/systemd/system/regent.service.d/test.conf; systemctl daemon-reload`)
 	const killAll = "echo 1 >/sys/fs/cgroup/system.slice/regent.service/cgroup.kill; while systemctl -q is-active regent; do sleep 0.1; done\n"
 	before = outer.mount("ext4")
 	m.asRoot(t, killAll+"echo stale >'/srv/a b/in/late'; systemctl start regent")

@@ -142,7 +142,7 @@ func TestComposeFromTakeoverToRelease(t *testing.T) {
 	m.run(t, "sudo regent apply --yes")
 	m.awaits(t, "sudo regent status", "regent release my-web.compose")
 	m.says(t, "sudo regent release my-web.compose", "docker compose up")
-	equal(t, "files that are left", m.asRoot(t, "find /etc/systemd /run -name '*web.compose*'"), "")
+	equal(t, "files that are left", m.asRoot(t, "find /etc/systemd /run -name '*web.compose*' ! -name 'log-extra-fields:*'"), "") // those are systemd's
 	m.asRoot(t, byHand+"up --detach")
 	keepsData()
 	equal(t, "the settings", m.asRoot(t, "docker inspect web-front-1 --format '{{.HostConfig.CgroupParent}}{{.HostConfig.RestartPolicy.Name}}'"), "always")

@@ -144,7 +144,10 @@ func TestLifeOfAUnit(t *testing.T) {
 	m.run(t, "sudo regent reload --yes")
 	m.fails(t, "regent release --all", "sudo")
 	m.fails(t, "sudo regent release nginx.service", "my-echo@1.service")
-	m.run(t, "sudo regent release my-echo@1.service; sudo systemctl start my-echo@1;"+active)
+	m.says(t, "sudo regent release my-echo@1.service", "stays blocked, because my-echo@1.socket could start it")
+	const free = "sudo journalctl -u my-echo@1 -o cat -n 4 | sed -n 's/.*run as root: //p'"
+	m.awaits(t, "sudo systemctl start my-echo@1;"+free, "rm ")
+	m.asRoot(t, m.run(t, free)+"; systemctl start my-echo@1;"+active)
 }
 
 // TestUnitsThatRun changes units while they run as apps. It waits for the node's next look at them, which takes up to 10 s.

@@ -49,7 +49,8 @@ func holdBound(ctx context.Context, name string) error {
 		}
 		async.Sleep(ctx, boundEvery)
 	}
-	if isThawed := disk.Missing(bolt.Of(name)); !isThawed || len(halted) == 0 {
+	isThawed := disk.Missing(bolt.Of(name)) && !disk.Missing(systemd.Condition.Of(name)) // the second dies with the stand-in
+	if !isThawed || len(halted) == 0 {
 		return nil
 	}
 	return withService(context.Background(), name, systemd.WorkMax, func(s service) error {

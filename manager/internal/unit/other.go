@@ -33,6 +33,8 @@ func Disable(context.Context, string) ([]string, error) { return nil, systemd.Ch
 
 func HaltBound(string) {}
 
+func UnsealIfAtRest(string) {}
+
 func Interruption(string) string { return "" }
 
 func IsOneshot(string, time.Duration) bool { return false }

@@ -10,12 +10,16 @@ import (
 	"slices"
 	"strings"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/regent/regent/manager/internal/systemd"
+	"github.com/regent/regent/manager/run/samehost"
 )
 
 // KeepBlocked brings the gate of an earlier version up to date, so that a blocked start says how to free the unit.
 // It returns that command. The caller makes systemd read a changed gate.
 func KeepBlocked(name string) (free string, changed bool, _ error) {
+	UnsealIfAtRest(name) // its node may have ended before it could
 	old, err := os.ReadFile(dropInOf(name))
 	if err != nil {
 		return "", false, err
@@ -26,6 +30,28 @@ func KeepBlocked(name string) (free string, changed bool, _ error) {
 	}
 	changed, err = g.write(name)
 	return freeCommand(name), changed, err
+}
+
+// UnsealIfAtRest leaves it to the gate to block a unit whose instance has ended. A sealed slice would block it without a word.
+func UnsealIfAtRest(name string) {
+	if systemd.CheckMachine() != nil {
+		return
+	}
+	for _, file := range []systemd.File{systemd.Gate, systemd.Variables} { // no stand-in may live
+		lock, err := file.Lock(name, unix.LOCK_SH)
+		if err != nil {
+			return
+		}
+		defer func() { _ = lock.Close() }()
+	}
+	_ = withService(context.Background(), name, systemd.AnswerMax, func(s service) error { // a seal that stays is safe
+		g, err := s.Glance()
+		if err == nil && g.Job == 0 && (g.Active == "inactive" || g.Active == "failed") {
+			samehost.Unit(name).Unseal()
+			Unbolt(name)
+		}
+		return err
+	})
 }
 
 // Disable makes sure that only a person can start the unit. If something else still could, it returns that.

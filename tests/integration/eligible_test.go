@@ -31,8 +31,8 @@ func TestEligibleMovesTheAppOnlyToANodeThatPasses(t *testing.T) {
 	standby(status.StandingIneligible)
 	c.Fails(1, []string{"stale replica"}, "takeover", "myapp", "--to", "node2@lxw")
 	c.Write("unfit-node1@lxw", "no mount")
-	c.Until("the owner fails its check", client, func(d manager.ClusterStatus) bool { return strings.Contains(d.Apps[0].Ineligible, "no mount") })
-	c.Fails(1, nil, "status", "--check")
+	c.Until("the owner fails its check", client, func(d manager.ClusterStatus) bool { return d.Apps[0].Ineligible == "exit status 1" })
+	c.checkSays(1, "myapp on node1@lxw, last lines of the check eligible: no mount")
 
 	c.Remove("unfit-node2@lxw")
 	c.Until("node2 runs the app", client, func(d manager.ClusterStatus) bool { return d.Apps[0].Node == "node2@lxw" && d.Apps[0].PID != 0 })

@@ -53,7 +53,9 @@ func (r *Runner) startChecks(i *run.Instance, s run.Start, login NATS, id identi
 func (r *Runner) Watch(ctx context.Context, c policy.Check, s run.Start, report func(error)) {
 	id, noUser := unlessEnded(ctx, r.Command.User.lookup)
 	commands := &execChecks{runner: r, instance: ctx, start: s, recordAs: "regent@check", kind: policy.ExcerptEligible, id: id, busy: make(chan struct{}, 1)}
-	r.Excerpts.keep(policy.ExcerptEligible, "") // the check may have changed
+	if len(c.Exec) == 0 { // an earlier check may have been a command
+		r.Excerpts.keep(policy.ExcerptEligible, "")
+	}
 	probe := commands.probeOf(c)
 	if len(c.Exec) > 0 && noUser != nil {
 		probe = func(context.Context) error { return noUser }

@@ -82,27 +82,29 @@ func TestNoFailoverToANodeThatDoesNotNameTheData(t *testing.T) {
 	})
 }
 
-func TestDataWithTheNameOfItsHostDoesNotMoveInSilence(t *testing.T) {
+func TestDataWithTheNameOfItsHostStaysThere(t *testing.T) {
 	tell(t, webOnThree, func(s *story) {
-		const words = "has the name of its host"
+		const words = "would not load on a host with another name"
 		host, errHost := os.Hostname()
 		dir := filepath.Join(filepath.Dir(s.Nodes["n1@h"].File), "rabbit@"+host)
+		s.nameData(true, "n1@h", "n2@h", "n3@h")
+		s.does("apply --yes", 0)
 		if err := errors.Join(errHost, os.MkdirAll(dir+"/msg_stores", 0o700)); err != nil {
 			s.t.Fatal(err)
 		}
-		s.nameData(true, "n1@h", "n2@h", "n3@h")
-		s.does("apply --dry-run", 0, words)
-		s.does("apply --yes", 0, words)
-		s.does("rehearse web --yes", 1, "might start without its data", words)
-		s.does("takeover web --to n2@h", 0, words)
+		time.Sleep(time.Minute)
 		s.does("status --check", 1, words)
-		s.does("drain n2@h", 0, words)
-		s.does("undrain n2@h", 0, words)
+		s.does("apply --dry-run", 1, words)
+		s.does("rehearse web --yes", 1)
+		s.does("takeover web --to n2@h", 1, "without the state that n1@h has")
+		s.does("drain n1@h", 1, "without the state that n1@h has")
+		s.does("undrain n1@h", 0)
 
 		if err := os.RemoveAll(dir); err != nil {
 			s.t.Fatal(err)
 		}
 		time.Sleep(time.Minute)
 		s.does("status --check", 0)
+		s.does("takeover web --to n2@h", 0)
 	})
 }

@@ -37,13 +37,13 @@ func (c *Connections) WatchOpenServers(ctx context.Context, report func(open boo
 
 // isOpen reports whether a server on another machine has neither TLS nor a login.
 func (c *Connections) isOpen(ctx context.Context) bool {
-	if _, err := c.NATS().TLSConnectionState(); err == nil || !c.NeedsNoLogin(ctx) {
+	if _, err := c.NATS().TLSConnectionState(); err == nil {
 		return false
 	}
 	if bus.ClearText(c.NATS()) != "" {
-		return true
+		return c.NeedsNoLogin(ctx)
 	}
-	if !c.Clustered() {
+	if !c.Clustered() || !c.NeedsNoLogin(ctx) {
 		return false
 	}
 	// The answer must not depend on which server of a cluster the node has happened to choose.

@@ -10,9 +10,10 @@ import (
 // stateWatch is the promise that the node looks for the state of an instance, and once more after its end.
 type stateWatch struct{ Definition }
 
-// stateWatchOf leaves out jobs, and the apps whose files the node can't tell from its own.
+// stateWatchOf leaves out jobs. The node can't tell the files of an app in Go from its own, so it looks only into its data.
 func stateWatchOf(d Definition) []Resource {
-	if d.Schedule.IsSet() || !(Workload{body: bodyOf(d)}).HasProcesses() {
+	hasProcesses := Workload{body: bodyOf(d)}.HasProcesses()
+	if d.Schedule.IsSet() || !hasProcesses && len(d.Data)+len(d.Mounts) == 0 {
 		return nil
 	}
 	return []Resource{stateWatch{d}}
@@ -40,6 +41,9 @@ func (w stateWatch) Take(h Host, i *run.Instance, s run.Start) (func() error, er
 
 // ProcessesOf returns the processes of an instance.
 func (w Workload) ProcessesOf(i *run.Instance) []int {
+	if !w.HasProcesses() {
+		return nil
+	}
 	if pids := i.Processes(); len(pids) > 0 { // its cgroup also has those that went to the background
 		return pids
 	}

@@ -180,21 +180,30 @@ func (s *Server) RestoreMarker() (removed bool, err error) {
 	return removed, err
 }
 
-// SlowSync detects a slow disk by timing up to five writes with fsync. If all five exceed the limit, it
-// returns the shortest time. Otherwise it returns 0.
+// SlowSync is TimeSync for a caller that only chooses timeouts. After a failure it returns 0.
 func SlowSync(dir string, limit time.Duration) time.Duration {
+	took, _ := TimeSync(dir, limit) // the node calls TimeSync at its boot too, and logs the error
+	return took
+}
+
+// TimeSync detects a slow disk by timing up to five writes with fsync. If all five exceed the limit, it
+// returns the shortest time. Otherwise it returns 0. The error is that of a sync.
+func TimeSync(dir string, limit time.Duration) (time.Duration, error) {
 	f, err := os.Create(filepath.Join(dir, probeFile))
 	if err != nil {
-		return 0 // CheckDisk reports this error
+		return 0, nil // CheckDisk reports this error
 	}
 	defer func() { _, _ = f.Close(), os.Remove(f.Name()) }()
 	var times []time.Duration
 	for range 5 {
 		begin := time.Now()
-		if _, err := f.WriteString("\n"); err != nil || f.Sync() != nil || time.Since(begin) <= limit {
-			return 0
+		if _, err := f.WriteString("\n"); err != nil {
+			return 0, nil // and this one
+		}
+		if err := f.Sync(); err != nil || time.Since(begin) <= limit {
+			return 0, err
 		}
 		times = append(times, time.Since(begin))
 	}
-	return slices.Min(times)
+	return slices.Min(times), nil
 }

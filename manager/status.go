@@ -278,7 +278,10 @@ func (r *reporter) print(l Line) {
 // as the renewals of ten nodes.
 func (r *reporter) measureDisk(dir string) {
 	nodes := time.Duration(max(len(r.opts.Config.Nodes()), 10))
-	took := embedded.SlowSync(dir, r.plan.lease.Request/nodes)
+	took, err := embedded.TimeSync(dir, r.plan.lease.Request/nodes)
+	if err != nil {
+		r.log.Error("a sync of the data directory has failed", "err", err, "hint", "run: dmesg")
+	}
 	if hint := r.leaseHint(took * nodes / 2); hint != "" {
 		r.log.Warn(fmt.Sprintf("a synced write to the data directory takes %v", took.Round(time.Millisecond)), "hint", hint)
 	}

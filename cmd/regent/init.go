@@ -176,7 +176,11 @@ func (s *setup) install(source string, i invitation) error {
 	}
 	maps.DeleteFunc(files, func(_ string, text []byte) bool { return text == nil })
 	for path, text := range files {
-		if err := cmp.Or(os.MkdirAll(s.dir, 0o700), cred.WriteSecret(path, text)); err != nil {
+		err := os.MkdirAll(s.dir, 0o700)
+		if err == nil {
+			err = cred.WriteSecret(path, text)
+		}
+		if err != nil {
 			return fmt.Errorf("write %s: %w", path, err)
 		}
 	}

@@ -27,10 +27,10 @@ type Examiner struct {
 	InGo         map[string]func() run.Application
 	Guard        *guard.Guard
 	Clock        agent.Clock
-	SlowSync     func(dir string, limit time.Duration) time.Duration
+	TimeSync     func(dir string, limit time.Duration) (time.Duration, error)
 
 	disk     sharedCall[checkup.Disk]
-	fsync    sharedCall[time.Duration]
+	fsync    sharedCall[syncTime]
 	programs sharedCall[[]checkup.Program]
 }
 
@@ -45,14 +45,27 @@ func (e *Examiner) Examine() checkup.Machine {
 		Disk: checkup.Disk{Dir: e.Dir, Write: checkup.WriteHangs},
 	}
 	var both sync.WaitGroup
-	fsync := examineMax / 5 // if the five syncs of SlowSync don't end in time
-	both.Go(func() { e.fsync.do(&fsync, func() time.Duration { return e.SlowSync(e.Dir, checkup.SyncFast) }) })
+	fsync := syncTime{took: examineMax / 5} // if the five syncs of TimeSync don't end in time
+	both.Go(func() { e.fsync.do(&fsync, e.timeSync) })
 	both.Go(func() { e.disk.do(&m.Disk, func() checkup.Disk { return samehost.ExamineDisk(e.Dir) }) })
 	ok := e.programs.do(&m.Programs, e.brokenPrograms)
 	both.Wait()
-	m.Disk.SyncMS = fsync.Milliseconds()
+	m.Disk.SyncMS = fsync.took.Milliseconds()
+	if fsync.err != nil && m.Disk.Write == checkup.WriteOK {
+		m.Disk.Write = checkup.WriteFails
+	}
 	m.Programs, m.ProgramsHang, m.Clock = append([]checkup.Program{}, m.Programs...), !ok, e.ReadClock()
 	return m
+}
+
+type syncTime struct {
+	took time.Duration
+	err  error
+}
+
+func (e *Examiner) timeSync() syncTime {
+	took, err := e.TimeSync(e.Dir, checkup.SyncFast)
+	return syncTime{took, err}
 }
 
 func (e *Examiner) brokenPrograms() (broken []checkup.Program) {

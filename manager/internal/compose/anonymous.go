@@ -67,7 +67,10 @@ func (l ledger) write(project string, volumes []anonymousVolume) error {
 		return nil
 	}
 	text, _ := json.Marshal(ledgerFile{project, volumes})
-	return cmp.Or(os.MkdirAll(filepath.Dir(string(l)), 0o755), disk.Replace(string(l), text))
+	if err := os.MkdirAll(filepath.Dir(string(l)), 0o755); err != nil {
+		return err
+	}
+	return disk.Replace(string(l), text)
 }
 
 // isAnonymous reports whether the files or the image give the service an anonymous volume at this path.

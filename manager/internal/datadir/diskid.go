@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -21,12 +22,12 @@ const (
 
 // DiskID returns the ID of a directory that this process has locked. A copy of the directory has another ID, unless its
 // whole disk and the node's name were cloned. If the ID can't be kept, each process has a new one. That is safe, but slow after a power cut.
-func DiskID(dir, node string) policy.DiskID {
+func DiskID(dir, node string, log *slog.Logger) policy.DiskID {
 	path := filepath.Join(dir, witnessFile)
 	seed, err := os.ReadFile(path)
 	if err != nil || len(seed) == 0 {
 		seed = []byte(rand.Text() + "\n")
-		_ = disk.WriteSynced(path, seed) // on the usual file systems, the sync also stores the name of a new file
+		keep(path, seed, log) // on the usual file systems, the sync also stores the name of a new file
 	}
 	sum := sha256.Sum256(fmt.Append(seed, disk.Inode(path), node))
 	return policy.DiskID(fmt.Sprintf("%x", sum[:6]))
@@ -34,7 +35,7 @@ func DiskID(dir, node string) policy.DiskID {
 
 // OriginalDiskID returns the ID that the same node had in the directory of which dir is a copy, or "". id is the result of DiskID.
 // The node must call OriginalDiskID at each boot, because the call leaves the note that a later copy needs.
-func OriginalDiskID(dir, node string, id policy.DiskID) (original policy.DiskID) {
+func OriginalDiskID(dir, node string, id policy.DiskID, log *slog.Logger) (original policy.DiskID) {
 	path := filepath.Join(dir, lineageFile)
 	text, _ := os.ReadFile(path)
 	switch last := strings.Fields(string(text)); {
@@ -46,6 +47,13 @@ func OriginalDiskID(dir, node string, id policy.DiskID) (original policy.DiskID)
 	default:
 		return ""
 	}
-	_ = disk.WriteSynced(path, fmt.Appendln(nil, node, id, original)) // without the note, a copy only waits longer
+	keep(path, fmt.Appendln(nil, node, id, original), log) // without the note, a copy only waits longer
 	return original
+}
+
+// keep only warns, because a node is safe without these files.
+func keep(path string, content []byte, log *slog.Logger) {
+	if err := disk.WriteSynced(path, content); err != nil {
+		log.Warn("can't keep the ID of the data directory on disk: a failover may take longer after a restart", "err", err)
+	}
 }

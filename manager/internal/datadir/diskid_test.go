@@ -3,6 +3,7 @@
 package datadir
 
 import (
+	"log/slog"
 	"os"
 	"path/filepath"
 	"testing"
@@ -10,23 +11,25 @@ import (
 	"github.com/regent/regent/policy"
 )
 
+var quiet = slog.New(slog.DiscardHandler)
+
 func TestIDStaysWithItsDirectory(t *testing.T) {
 	dir, copied := t.TempDir(), filepath.Join(t.TempDir(), "copy")
-	id := DiskID(dir, "n1@a")
-	if again := DiskID(dir, "n1@a"); again != id {
+	id := DiskID(dir, "n1@a", quiet)
+	if again := DiskID(dir, "n1@a", quiet); again != id {
 		t.Errorf("%s, and after a restart %s", id, again)
 	}
 	if err := os.CopyFS(copied, os.DirFS(dir)); err != nil {
 		t.Fatal(err)
 	}
-	if DiskID(copied, "n1@a") == id {
+	if DiskID(copied, "n1@a", quiet) == id {
 		t.Error("a copy of the directory has the same ID")
 	}
-	if DiskID(dir, "n2@b") == id {
+	if DiskID(dir, "n2@b", quiet) == id {
 		t.Error("another node has the same ID")
 	}
 	missing := filepath.Join(dir, "missing")
-	if first := DiskID(missing, "n1@a"); DiskID(missing, "n1@a") == first {
+	if first := DiskID(missing, "n1@a", quiet); DiskID(missing, "n1@a", quiet) == first {
 		t.Error("two processes share an ID that no file keeps")
 	}
 }
@@ -41,9 +44,9 @@ func TestCopyKnowsItsOriginal(t *testing.T) {
 	}
 	boots := func(dir, node string, want policy.DiskID) policy.DiskID {
 		t.Helper()
-		id := DiskID(dir, node)
+		id := DiskID(dir, node, quiet)
 		for range 2 {
-			if got := OriginalDiskID(dir, node, id); got != want {
+			if got := OriginalDiskID(dir, node, id, quiet); got != want {
 				t.Errorf("the original is %q, want %q", got, want)
 			}
 		}

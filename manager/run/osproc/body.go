@@ -194,6 +194,10 @@ func (b unitBody) start(i *run.Instance, c *child, call execCall, detach func() 
 			unit.HaltBound(b.Unit)
 		}
 	})
+	go func() {
+		<-i.Done()
+		unit.UnsealIfAtRest(b.Unit)
+	}()
 	stopping := func() string { return unit.Stopping(context.Background(), b.Unit) }
 	return b.startStandIn(i, c, call, stopping, func() string {
 		why := unit.Interruption(b.Unit)

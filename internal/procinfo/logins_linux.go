@@ -10,6 +10,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -119,14 +120,31 @@ func (l Login) owner() (cgroup string, known bool) {
 	return cgroup, known
 }
 
+// state returns logind's file about the login, or "".
+func (l Login) state() string {
+	id := strings.TrimSuffix(strings.TrimPrefix(filepath.Base(string(l)), "session-"), ".scope")
+	return read(filepath.Join(sessionsDir, id))
+}
+
+var changesUser = regexp.MustCompile(`(?m)^SERVICE=(su|runuser|sudo)(-l|-i)?$`)
+
+// LoginsOf returns the logins that su, runuser or sudo has opened for one of these processes, which need no mark.
+// Those of sshd and the like belong to people.
+func LoginsOf(pids []int) []Login {
+	isOne := func(pid int) bool { return slices.Contains(pids, pid) }
+	return slices.DeleteFunc(allLogins(), func(l Login) bool {
+		inside := l.Processes()
+		return !slices.ContainsFunc(inside, isOne) || slices.Contains(inside, os.Getpid()) || !changesUser.MatchString(l.state())
+	})
+}
+
 // mayBeOpening is true while su is alone in the login. If the cgroup became empty before su has its answer, logind would
 // drop the login, and su would wait in vain.
 func (l Login) mayBeOpening(pids []int) bool {
 	if len(pids) != 1 {
 		return false
 	}
-	id := strings.TrimSuffix(strings.TrimPrefix(filepath.Base(string(l)), "session-"), ".scope")
-	state := read(filepath.Join(sessionsDir, id))
+	state := l.state()
 	return state == "" || strings.Contains(state, "\nLEADER="+strconv.Itoa(pids[0])+"\n")
 }
 

@@ -40,6 +40,12 @@ func TestWorkOfAnotherUserStaysWithItsApp(t *testing.T) {
 		"main.service\n[Service]\nExecStart=/bin/sh /run/main")
 	apps := []string{"script", "daemon", "sudo", "unit", "main"}
 	m.asRoot(t, shopWork+`echo 'exec su - shop -c "work main"' >/run/main`)
+
+	t.Log("the node also stops the work of a unit that ran before it became an app")
+	m.asRoot(t, "systemctl start unit")
+	m.awaits(t, inCgroup("unit"), "session-")
+	m.asRoot(t, "systemctl start regent")
+	m.awaits(t, noWork+" && test -e /run/shop/unit.saved", "")
 	m.startApps(t, apps...)
 	for _, app := range apps {
 		m.awaits(t, inCgroup(app), "regent")

@@ -135,7 +135,9 @@ func (k Keeper) adopt(ctx context.Context) (err error) {
 		_ = os.WriteFile(earlierWork.Of(k.Name), nil, 0o600)
 	}
 	if ran {
+		logins := before.unmarkedLogins()
 		k.stopEarlierCopy(ctx, before)
+		endLogins(ctx, logins, k.StopTimeout)
 	} else if before.active != "inactive" || before.busy || len(before.sockets) > 0 {
 		err = withService(ctx, k.Name, k.StopTimeout, func(s service) error { return s.stopAfterSkip(min(systemd.AnswerMax, k.StopTimeout/2)) })
 	} else { // skipped starts count for systemd's limit of starts

@@ -1,9 +1,17 @@
 package unit
 
 import (
+	"context"
 	"fmt"
+	"math"
+	"strings"
+	"time"
 
+	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/procinfo"
+	"github.com/regent/regent/manager/internal/systemd"
 	"github.com/regent/regent/manager/run/samehost"
 )
 
@@ -15,4 +23,39 @@ func markLine(name string) string {
 		return ""
 	}
 	return fmt.Sprintf("TimerSlackNSec=%d\n", mark)
+}
+
+// unmarkedLogins returns the logins of a unit that was started before it became an app. Only their parents lead to them, so
+// call it before the stop.
+func (st state) unmarkedLogins() []procinfo.Login {
+	var roots, all []int
+	if strings.HasSuffix(st.cgroup, ".service") { // otherwise the unit has no cgroup
+		roots = procinfo.PIDsIn(st.cgroup + "/cgroup.procs")
+	}
+	if st.mainPID > 1 {
+		roots = append(roots, st.mainPID)
+	}
+	for _, pid := range roots {
+		all = append(all, procinfo.Descendants(pid, math.MaxInt)...)
+	}
+	return procinfo.LoginsOf(all)
+}
+
+// endLogins ends the work that systemd's stop has missed. It gets SIGTERM, and is killed after the limit.
+func endLogins(ctx context.Context, logins []procinfo.Login, limit time.Duration) {
+	for _, l := range logins {
+		for _, pid := range l.Processes() {
+			if name := procinfo.Name(pid); name != "su" && name != "runuser" { // they would kill their child after 2 s
+				_ = unix.Kill(pid, unix.SIGTERM)
+			}
+		}
+	}
+	began := time.Now()
+	for _, l := range logins {
+		for !samehost.Cgroup(l).Empty() && async.Sleep(ctx, systemd.Tick/10) {
+			if time.Since(began) > limit {
+				samehost.Cgroup(l).Kill()
+			}
+		}
+	}
 }

@@ -102,7 +102,6 @@ func TestFirstCluster(t *testing.T) {
 	p = p.from(t, "docs/install.md", "1. Install the program")
 	p.sections = slices.DeleteFunc(p.sections, func(s string) bool { return strings.HasPrefix(s, "What if I have only two machines?") }) // see TestTwoMachines
 	p.download(t)
-	p.follow(t, "What if I have no firewall?")
 	p.follow(t, "3. Write the configuration")
 	contains(t, p.follow(t, "4. Start the first machine"), "no quorum")
 	contains(t, p.follow(t, "5. Invite the others"), "quorum ok")

@@ -155,17 +155,9 @@ func TestInstall(t *testing.T) {
 		m.fails(t, "sudo journalctl | grep -F -e regent-invite -f /dev/fd/3 3<<EOF\n$(sudo cat /etc/regent/cookie)\nEOF", "")
 	}
 
-	a.run(t, "sudo nft add table inet docker")
-	at(first, "What if I have no firewall?")
-	a.run(t, "sudo nft list table inet docker; sudo nft -c -f /etc/nftables.conf") // other rules stay, and the next boot can load the file
 	a.awaits(t, property("StatusText"), "regent@a runs myapp")
 	a.fails(t, "regent status", "Run the command with sudo")
-	for _, port := range []string{"4222", "6222"} {
-		connect := "timeout 0.3 bash -c ': </dev/tcp/10.0.0.1/" + port + "'"
-		b.awaits(t, connect, "")
-		stranger.fails(t, connect, "")
-	}
-	stranger.fails(t, "bash -c ': </dev/tcp/10.0.0.1/4223'", "refused") // other ports answer
+	stranger.awaits(t, "timeout 5 bash -c 'head -n 1 </dev/tcp/10.0.0.1/4222'", `"tls_verify":true`) // so the first set-up needs no firewall
 
 	t.Run("examples", func(t *testing.T) { testExamples(t, map[string]*machine{"a": a, "b": b, "c": c}) })
 

@@ -144,6 +144,16 @@ func mappedForWriting(maps string, on []Mount) string {
 	return ""
 }
 
+// Outputs returns the files to which the standard output and the standard error of a process lead.
+func Outputs(pid int) (files []string) {
+	for _, fd := range []string{"fd/1", "fd/2"} {
+		if target, _ := os.Readlink(procFile(pid, fd)); path.IsAbs(target) && !strings.HasPrefix(target, "/dev/") {
+			files = append(files, target)
+		}
+	}
+	return files
+}
+
 // WorkDir returns the working directory of a process, or "". One inside a container is not the machine's.
 func WorkDir(pid int) string {
 	root, err := os.Stat(procFile(pid, "root"))

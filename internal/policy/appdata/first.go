@@ -3,6 +3,7 @@ package appdata
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
@@ -28,7 +29,8 @@ type Content struct {
 // Part describes some files, without logs, locks and a web server's welcome page.
 type Part struct {
 	Bytes int64  `json:"bytes,omitempty"`
-	Sum   uint32 `json:"sum,omitempty"` // of their names and contents
+	Pages int    `json:"pages,omitempty"` // counts the files that have at least PageSize, as each table of a database has
+	Sum   uint32 `json:"sum,omitempty"`   // of their names and contents
 }
 
 // Offered is the Content of one node.
@@ -37,11 +39,18 @@ type Offered struct {
 	Content
 }
 
+// PageSize is in bytes.
+const PageSize = 4096
+
 // Two fresh installations differ a little, because they have other host names, and have run for different times.
 const (
-	freshShare = 50 // by one part in so many
-	freshBytes = 8  // plus this
-	emptyDump  = 96 // a service that has stopped once may leave so many bytes that say nothing, as Redis does
+	freshShare = 50       // by one part in so many,
+	freshMax   = 64 << 10 // but by at most so many bytes,
+	freshMin   = 8        // and by at least so many
+
+	emptyDump  = 96        // bytes; a service that has stopped once may leave a file that says nothing, as Redis does
+	packageMax = 256 << 20 // bytes; MySQL 8 makes the largest empty database, with about 200 MB
+	staleAfter = time.Hour // data that has rested so much longer than another machine's may be an old copy
 )
 
 // Rivals returns the nodes that may have the real files, if the app started on those of chosen.
@@ -49,13 +58,12 @@ func Rivals(chosen Offered, others []Offered) (rivals []node.Name) {
 	others = slices.DeleteFunc(slices.Clone(others), func(o Offered) bool { return !o.Known || o.Node == chosen.Node })
 	for _, o := range others {
 		differs := func(theirs, ours Part) bool { return theirs.Bytes > 0 && (theirs != ours || o.More) }
-		isTwin := func(third Offered) bool {
-			return third.Node != o.Node && isNear(third.Settings.Bytes, o.Settings.Bytes)
-		}
+		service := func(c Content) Part { return c.Service }
+		settings := func(c Content) Part { return c.Settings }
 		switch {
 		case differs(o.Own, chosen.Own) && (o.HasState || !chosen.HasState):
-		case differs(o.Service, chosen.Service) && !looksFresh(o, chosen, others, func(c Content) Part { return c.Service }):
-		case differs(o.Settings, chosen.Settings) && !slices.ContainsFunc(others, isTwin) && !looksFresh(o, chosen, others, func(c Content) Part { return c.Settings }):
+		case differs(o.Service, chosen.Service) && !looksFresh(o, chosen, others, service):
+		case differs(o.Settings, chosen.Settings) && !hasTwin(o, others, settings) && !looksFresh(o, chosen, others, settings):
 		default:
 			continue
 		}
@@ -66,17 +74,35 @@ func Rivals(chosen Offered, others []Offered) (rivals []node.Name) {
 
 // looksFresh takes the smallest of all machines for what the package makes.
 func looksFresh(o, chosen Offered, others []Offered, part func(Content) Part) bool {
-	theirs, ours := part(o.Content).Bytes, part(chosen.Content).Bytes
+	theirs, ours := part(o.Content), part(chosen.Content)
 	least := ours
 	for _, each := range others {
-		least = min(least, part(each.Content).Bytes)
+		if part(each.Content).Bytes < least.Bytes {
+			least = part(each.Content)
+		}
 	}
-	// Some services fill their directory by themselves, as Prometheus does. That is little beside the data of real use.
-	hasOnlyIdled := theirs <= 3*least && 10*(theirs-least) <= ours-least
-	return theirs <= emptyDump || isNear(theirs, least) || hasOnlyIdled
+	switch {
+	case theirs.Bytes <= emptyDump:
+		return true
+	case theirs.Bytes > packageMax || o.More:
+		return false
+	case !isNear(theirs, least): // some services fill their directory by themselves, as Prometheus does, but far less than real use
+		return theirs.Bytes <= 3*least.Bytes && 10*(theirs.Bytes-least.Bytes) <= ours.Bytes-least.Bytes
+	}
+	// One machine alone is the smallest in any case.
+	return isNear(theirs, ours) || hasTwin(o, others, part) || o.Changed.Sub(chosen.Changed) < staleAfter
 }
 
-func isNear(a, b int64) bool { return max(a, b)-min(a, b) <= min(a, b)/freshShare+freshBytes }
+func hasTwin(o Offered, others []Offered, part func(Content) Part) bool {
+	return slices.ContainsFunc(others, func(third Offered) bool {
+		return third.Node != o.Node && isNear(part(third.Content), part(o.Content))
+	})
+}
+
+func isNear(a, b Part) bool {
+	less, more := min(a.Bytes, b.Bytes), max(a.Bytes, b.Bytes)
+	return a.Pages == b.Pages && more-less <= max(min(less/freshShare, freshMax), freshMin)
+}
 
 // Describe returns the size and the date. timeText() knows the reader's zone.
 func (c Content) Describe(timeText func(policy.Time) string) string {

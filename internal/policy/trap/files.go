@@ -11,9 +11,11 @@ import (
 
 var (
 	scratchTop = regexp.MustCompile(`^/(proc|sys|dev|run|tmp|var/(run|lock|tmp|log|cache|crash)|var/lib/(nginx|sss|systemd|containers/(cache|sigstore)))(/|$)`)
-	scratchDir = regexp.MustCompile(`(?i)^\.?(logs?|te?mp|locks?|run|pids?|(.*[-_.])?caches?([-_.].*)?)$`)
+	scratchDir = regexp.MustCompile(`(?i)^\.?(logs?|te?mp|locks?|run|pids?|(.*[-_.])?caches?)$`)
+	cacheDir   = regexp.MustCompile(`(?i)(^|[-_./])caches?/`)
 
-	logFile  = regexp.MustCompile(`(?i)(^|[-_.])(log|logs|logfile|out|err|stdout|stderr|trace)([-_.][\d_.:T-]*\d)?(\.(old|txt|json|jsonl|gz|xz|zst|bz2))?$`)
+	logFile  = regexp.MustCompile(`(?i)(^|[-_.])(log|logs|logfile|out|err|stdout|stderr|trace)([-_.][\d_.:T-]*\d)?(\.(old|current|txt|json|jsonl|gz|xz|zst|bz2))?$`)
+	logName  = regexp.MustCompile(`(?i)^(errors?|access|debug|output)(\.txt|[-_.][\d_-]+(\.(txt|json))?)?$`)
 	lockFile = regexp.MustCompile(`(?i)(^|[-_.])(lock|lockfile|lck|pid|pidfile|sock|socket|tmp|temp|swp|cache|pyc)$|^(core(\.\d+)?|erl_crash\.dump|ibtmp\d+)$|[-_.]cache\.`)
 
 	// LevelDB, RocksDB and Kafka keep their data in files such as 000003.log. No date begins with a zero.
@@ -21,9 +23,16 @@ var (
 	database = regexp.MustCompile(`(?i)\.(db|db3|sqlite3?|mdb|ldb|sst|rdb|aof|bolt|duckdb|ibd|dets)$|^(PG_VERSION|ibdata1|schema\.DAT)$`)
 	maildir  = regexp.MustCompile(`(^|/)(cur|new)/\d+\.[^/]+$`)
 
-	programFile  = regexp.MustCompile(`(?i)\.(sh|py|pl|pm|rb|php|js|mjs|cjs|ts|lua|go|rs|c|h|erl|beam|exs?|jar|war|class|dll|so(\.[\d.]+)?|wasm|html?|css)$`)
-	programDir   = regexp.MustCompile(`^(\.git|\.?venv|node_modules|site-packages|vendor|__pycache__)$`)
-	settingsFile = regexp.MustCompile(`(?i)\.(conf|cfg|cnf|ini|toml|ya?ml|env|properties|pem|crt|key|md|service)$|^(config|settings|package|README|LICENSE)\b`)
+	programFile = regexp.MustCompile(`(?i)\.(sh|py|pl|pm|rb|php|js|mjs|cjs|ts|lua|go|rs|c|h|erl|beam|exs?|jar|war|class|dll|so(\.[\d.]+)?|wasm|html?|css)$`)
+	programDir  = regexp.MustCompile(`^(\.git|\.?venv|node_modules|site-packages|vendor|__pycache__)$`)
+	binaryFile  = regexp.MustCompile(`(?i)(^|/)[^./]+$|\.(\d+|bin|exe|run|appimage|x86_64|amd64|arm64)$`) // if it is executable
+	assetFile   = regexp.MustCompile(`^(assets|bin|build|dist|lib|public|share|src|static|templates)/`)
+	ofUsers     = regexp.MustCompile(`(?i)upload|media|data|storage`)
+
+	// People edit the first kind while an app runs. The second kind may as well be written by the app.
+	settingsFile = regexp.MustCompile(`(?i)\.(conf|cfg|cnf|ini|toml|env|properties|service)$|^(config|settings|package|requirements|compose|README|LICENSE|VERSION|Makefile)\b`)
+	textFile     = regexp.MustCompile(`(?i)\.(ya?ml|pem|crt|key|md)$|(^|/)\.[^/]*$`)
+	shellFile    = regexp.MustCompile(`^\.(bash.*|z.*|profile|.*history|lesshst|viminfo|wget-hsts|selected_editor|git.*|sudo.*|erlang\.cookie)$`)
 
 	// podman has its own records open beside a container. Only the volumes there are the app's.
 	ofPodman = regexp.MustCompile(`/containers/storage(/|$)`)
@@ -45,8 +54,10 @@ func isScratchFile(file string) bool {
 		return true
 	case segment.MatchString(name):
 		return false
+	case database.MatchString(name) && !lockFile.MatchString(name): // apps also keep one in a directory such as run
+		return cacheDir.MatchString(file)
 	}
-	return IsScratch(path.Dir(file)) || logFile.MatchString(name) || lockFile.MatchString(name)
+	return IsScratch(path.Dir(file)) || logFile.MatchString(name) || logName.MatchString(name) || lockFile.MatchString(name)
 }
 
 // IsDatabase reports whether the name alone proves that a file is state.

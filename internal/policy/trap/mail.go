@@ -21,6 +21,8 @@ func postfixMail(s Settings) []string {
 // variable matches one of Dovecot 2.3, such as %u, and the beginning of one of 2.4, such as %{user | domain}.
 var variable = regexp.MustCompile(`[^/]*%.*`)
 
+var homeOfUser = regexp.MustCompile(`^/home/%[^/]*`)
+
 // dovecotMail reads mail_location of version 2.3, and the settings that replace it in 2.4.
 func dovecotMail(s Settings) (patterns []string) {
 	places := strings.Split(s.value("mail_location"), ":")
@@ -42,11 +44,8 @@ func dovecotMail(s Settings) (patterns []string) {
 		if !path.IsAbs(place) {
 			continue
 		}
-		if dir := path.Clean(variable.ReplaceAllString(place, "")); dir == "/home" {
-			patterns = append(patterns, homes)
-		} else {
-			patterns = append(patterns, dir)
-		}
+		place = homeOfUser.ReplaceAllString(place, homes)
+		patterns = append(patterns, path.Clean(variable.ReplaceAllString(place, "")))
 	}
 	return patterns
 }

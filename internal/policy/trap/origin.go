@@ -31,11 +31,14 @@ func OriginOf(dir string, hasPackagedUnit bool, owner int) Origin {
 
 var welcomePage = regexp.MustCompile(`<title>\s*(Welcome to nginx!|Apache2 \w+ Default Page|Welcome page<|Caddy works!)`)
 
+// ofRun matches what PostgreSQL makes anew, depending on how long it has run, and how it has stopped.
+var ofRun = regexp.MustCompile(`(^|/)(pg_internal\.init|postmaster\.opts|pg_stat/[^/]+|\d+_(fsm|vm))$`)
+
 // Counts reports whether a file may tell one set of data from another. Its path is relative, and its content may be missing.
 func (o Origin) Counts(f File, content []byte) bool {
 	isUnpacked := o == InEtc && f.Changed.Nanosecond() == 0 // dpkg and rpm keep whole seconds, which no edit does
 	isWelcome := strings.HasPrefix(path.Base(f.Path), "index.") && welcomePage.Match(content)
-	return !isUnpacked && !isWelcome && !isScratchFile(f.Path)
+	return !isUnpacked && !isWelcome && !isScratchFile(f.Path) && !ofRun.MatchString(f.Path)
 }
 
 // IsInstalled reports whether a file looks like a part of a program or of its settings, which an admin puts on all machines.
@@ -46,5 +49,5 @@ func (f File) IsInstalled() bool {
 			return true
 		}
 	}
-	return f.isProgram() || settingsFile.MatchString(path.Base(f.Path))
+	return f.isProgram() || settingsFile.MatchString(path.Base(f.Path)) || textFile.MatchString(f.Path)
 }

@@ -74,7 +74,7 @@ var services = []Service{
 		units: []string{"postfix"}, settings: "/etc/postfix/main.cf",
 		dirKey: "queue_directory", dir: "/var/spool/postfix", spread: postfixMail, scratch: []string{"/var/lib/postfix"},
 		traps: []trap{{
-			text: "on a standby, the next copy sets local mail aside, such as that of cron, and the check fails. " +
+			text: "on a standby, the next copy sets local mail aside, such as that of cron, and nobody delivers it. " +
 				"Add /maildrop/* to copy_except" + seeRecipe + "postfix-with-dovecot",
 			isOpen: func(a App) bool { return a.Copies("/var/spool/postfix/maildrop/mail") },
 		}},

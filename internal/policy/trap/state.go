@@ -48,7 +48,7 @@ const deployTime = time.Minute
 func IsProgramDir(name string) bool { return programDir.MatchString(name) }
 
 func (f File) isProgram() bool {
-	return programFile.MatchString(f.Path) || f.Mode&0o111 != 0 && !IsDatabase(f.Path) && path.Ext(f.Path) == ""
+	return programFile.MatchString(f.Path) || f.Mode&0o111 != 0 && binaryFile.MatchString(f.Path) && !IsDatabase(f.Path)
 }
 
 // Sight is what one look at an app has seen.
@@ -83,7 +83,8 @@ func (t Tree) state(since time.Time) (found []File) {
 		if !f.isProgram() {
 			continue
 		}
-		if f.Changed.After(since) {
+		isPage := strings.HasPrefix(path.Ext(f.Path), ".htm") // an app may make one beside its state
+		if f.Changed.After(since) && !(isPage && t.Claim == Owned) {
 			deployed = append(deployed, f.Changed)
 		}
 		if f.Changed.After(newest) {
@@ -92,15 +93,16 @@ func (t Tree) state(since time.Time) (found []File) {
 	}
 	for _, f := range t.Files {
 		inside := strings.TrimPrefix(f.Path, t.Dir+"/")
-		isOfShell := strings.HasPrefix(inside, ".") && !strings.Contains(inside, "/") // such as .profile
 		cameWith := func(program time.Time) bool { return f.Changed.Sub(program).Abs() < deployTime }
 		switch {
 		case f.IsForeign, isScratchFile(inside):
+		case t.Claim == Used && f.Mode&0o222 == 0: // nobody may write to it
 		case t.Claim == Declared, IsDatabase(f.Path):
 			found = append(found, f)
-		case f.isProgram(), isOfShell, settingsFile.MatchString(path.Base(f.Path)):
+		case f.isProgram(), t.isSetUp(inside):
 		case !since.IsZero() && f.Changed.After(since) && !slices.ContainsFunc(deployed, cameWith):
 			found = append(found, f)
+		case textFile.MatchString(inside):
 		case t.Claim == Owned && f.Changed.Sub(newest) > deployTime:
 			found = append(found, f)
 		}
@@ -108,9 +110,17 @@ func (t Tree) state(since time.Time) (found []File) {
 	return found
 }
 
+// isSetUp reports whether people change this file of the tree, and the app does not.
+func (t Tree) isSetUp(inside string) bool {
+	name := path.Base(inside)
+	isOwnSettings := textFile.MatchString(name) && strings.HasPrefix(name, path.Base(t.Dir)+".") // as in shop/shop.yaml
+	isAsset := assetFile.MatchString(inside) && !ofUsers.MatchString(inside)
+	return settingsFile.MatchString(name) || shellFile.MatchString(inside) || isOwnSettings || isAsset
+}
+
 // placeIn returns the whole tree, unless that is a home, or has a program or named data too.
 func (s Sight) placeIn(t Tree, file string) string {
-	isMixed := t.HasProgram || slices.ContainsFunc(t.Files, File.isProgram) || path.Dir(t.Dir) == "/home"
+	isMixed := t.HasProgram || slices.ContainsFunc(t.Files, File.isProgram) || isHome(t.Dir)
 	if t.Claim == Declared || serviceDir.FindString(t.Dir) == t.Dir {
 		isMixed = false
 	}
@@ -118,11 +128,17 @@ func (s Sight) placeIn(t Tree, file string) string {
 		return t.Dir
 	}
 	first, _, isDeeper := strings.Cut(strings.TrimPrefix(file, t.Dir+"/"), "/")
+	if !isDeeper && t.Claim == Used && isHome(t.Dir) {
+		return file
+	}
 	if !isDeeper {
 		return t.Dir
 	}
 	return s.besideNamed(path.Join(t.Dir, first), file)
 }
+
+// isHome matters because a copy would replace a person's home on the standbys.
+func isHome(dir string) bool { return path.Dir(dir) == "/home" }
 
 // serviceDir matches the directory that a package makes for its service.
 var serviceDir = regexp.MustCompile(`^/var/(lib|spool)/(private/)?[^/]+`)
@@ -138,7 +154,7 @@ func (s Sight) placeOf(file string) string {
 			return s.placeIn(t, file)
 		}
 	}
-	if IsSystemDir(dir) {
+	if IsSystemDir(dir) || isHome(dir) {
 		return file
 	}
 	if top := serviceDir.FindString(dir); top != "" {

@@ -24,6 +24,15 @@ func TestAFileThatIsOpenForWritingIsState(t *testing.T) {
 		"/var/lib/containers/storage/volumes/web/_data/a/shop.db": "/var/lib/containers/storage/volumes/web/_data",
 		"/root/shop.db":                                           "/root/shop.db",
 
+		"/home/alice/shop.db":    "/home/alice/shop.db",
+		"/srv/cache-api/shop.db": "/srv/cache-api",
+		"/srv/shop/run/shop.db":  "/srv/shop/run",
+		"/srv/shop/access.db":    "/srv/shop",
+
+		"/srv/shop/error.txt":                "",
+		"/srv/shop/gc.log.0.current":         "",
+		"/srv/shop/access-2027-01-05.json":   "",
+		"/srv/shop/smtp_cache.db":            "",
 		"/var/log/nginx/access.log":          "",
 		"/srv/site/logs/today":               "",
 		"/srv/site/access_log":               "",
@@ -67,6 +76,11 @@ func TestInstalledFilesAreNoState(t *testing.T) {
 		"files that it only reads":  {"/srv/www", Used, "photo.jpg list.csv~", ""},
 		"a file that it writes":     {"/srv/shop", Used, "shop.sh count+", "/srv/shop"},
 		"a closed database":         {"/srv/shop", Used, "shop.sh db/shop.sqlite", "/srv/shop/db"},
+		"new assets":                {"/srv/shop", Used, "shop.py static/logo.png+ requirements.txt+", ""},
+		"uploads among the assets":  {"/srv/shop", Used, "shop.py public/uploads/1.png+", "/srv/shop/public"},
+		"state in YAML":             {"/var/lib/shop", Owned, "orders.yaml+", "/var/lib/shop"},
+		"hidden state":              {"/var/lib/shop", Owned, ".state.json+", "/var/lib/shop"},
+		"state beside a page":       {"/var/lib/shop", Owned, "index.html+ orders.json+", "/var/lib/shop"},
 		"a deployment":              {"/srv/shop", Used, "shop.py+ logo.png+", ""},
 		"a database in a deploy":    {"/srv/shop", Used, "shop.py+ shop.db+", "/srv/shop"},
 		"what the unit declares":    {"/var/lib/shop", Declared, "keys/id.key", "/var/lib/shop"},
@@ -77,7 +91,7 @@ func TestInstalledFilesAreNoState(t *testing.T) {
 		tree := Tree{Dir: c.dir, Claim: c.claim}
 		for file := range strings.FieldsSeq(c.files) {
 			age := map[byte]time.Duration{'+': 25 * time.Hour, '~': 23 * time.Hour}[file[len(file)-1]] - 24*time.Hour
-			tree.Files = append(tree.Files, File{Path: c.dir + "/" + strings.TrimRight(file, "+~"), Changed: started.Add(age)})
+			tree.Files = append(tree.Files, File{Path: c.dir + "/" + strings.TrimRight(file, "+~"), Mode: 0o644, Changed: started.Add(age)})
 		}
 		sight := Sight{Trees: []Tree{tree}, Since: started, Named: []string{"/var/lib/git/data/lfs"}}
 		if got := strings.Join(sight.State(), " "); got != c.want {
@@ -104,7 +118,7 @@ func TestTheSettingsSayWhereTheMailIs(t *testing.T) {
 		"mail_location = maildir:~/Maildir":                                                                   "/home/*/Maildir",
 		"mail_location = mbox:~/mail:INBOX=/var/mail/%u":                                                      "/home/*/mail /var/mail",
 		"mail_location = maildir:/srv/mail/%d/%n":                                                             "/srv/mail",
-		"mail_location = maildir:/home/%u/Maildir":                                                            "/home/*",
+		"mail_location = maildir:/home/%u/Maildir":                                                            "/home/*/Maildir",
 		"mail_home = /srv/vmail/%u\nmail_location = sdbox:~/m":                                                "/srv/vmail",
 		"mail_home = /home/%{user | username}\nmail_path = %{home}/mail\nmail_inbox_path = /var/mail/%{user}": "/home/*/mail /var/mail",
 	} {

@@ -31,13 +31,17 @@ type watched struct {
 
 	mu     sync.Mutex // held during a whole look, so that the results arrive in their order
 	traces workload.Traces
-	told   []string // the directories that the state machine knows
 }
 
 // WatchState is workload.Host.WatchState.
 func (r *Reloader) WatchState(app workload.Definition, i *run.Instance) (end func()) {
+	if !workload.Of(app).MayHaveState() {
+		if r.Runners.Copies.Steering(app.Name).Stranded.Node != "" {
+			r.Agent.Post(machine.StateFound{App: app.Name})
+		}
+		return nil
+	}
 	w := &watched{started: app.App, instance: i, traces: r.earlierTraces(app.Name)}
-	w.told = w.traces.Dirs
 	if w.traces.Since.IsZero() {
 		w.traces.Since = time.Now().Add(-time.Second / 10) // the kernel dates files by a coarse clock
 	}
@@ -55,7 +59,7 @@ func (r *Reloader) WatchState(app workload.Definition, i *run.Instance) (end fun
 func (r *Reloader) earlierTraces(app policy.App) workload.Traces {
 	t := workload.Traces{Thorough: true}
 	if known := r.Runners.Copies.Steering(app).Stranded; known.Node == r.Roster.Self && !known.Accepted {
-		t.Dirs, t.Since = known.Dirs, known.Since.UTC()
+		t.Found, t.Since = known.Dirs, known.Since.UTC()
 	}
 	return t
 }
@@ -92,7 +96,7 @@ func (r *Reloader) follow(ctx context.Context, w *watched) {
 func (w *watched) known() []string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.told
+	return w.traces.Found
 }
 
 func (r *Reloader) remarkStorageOf(w *watched) {
@@ -123,12 +127,7 @@ func (r *Reloader) lookAtInstance(app workload.Definition, w *watched) (remark s
 	case w.instance.Ending().Err() != nil || async.Closed(w.instance.Gone()): // it has closed its files, and may have lost its disk
 		return "", false
 	}
-	for _, dir := range found.stranded {
-		if !slices.Contains(w.traces.Dirs, dir) {
-			w.traces.Dirs = append(w.traces.Dirs, dir)
-		}
-	}
-	w.told = found.stranded
+	w.traces.Found = found.stranded
 	r.Agent.Post(machine.StateFound{App: app.Name, Dirs: found.stranded, Since: policy.TimeOf(w.traces.Since)})
 	return found.text, true
 }

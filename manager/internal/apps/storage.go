@@ -19,6 +19,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -37,17 +38,40 @@ func (r *Reloader) withStorageIn(c *config.Config) []config.App {
 	return append(r.projectsIn(c), others...)
 }
 
-// trapsOf finds nothing unless the app's list has this node and another one. It may hang.
-func (r *Reloader) trapsOf(app workload.Definition, traces workload.Traces) (_ trap.Findings, ok bool) {
-	specs := app.Config.Specs
-	if len(specs) == 0 { // files without any list take the lists of the cluster
+// listOf returns the nodes of an app. Files without any list take the lists of the cluster.
+func (r *Reloader) listOf(c *config.Config, app policy.App) []node.Name {
+	specs := c.Specs
+	if len(specs) == 0 {
 		specs = r.Agent.Status().Specs
 	}
-	spec := policy.FindSpec(specs, app.Name)
-	if spec == nil || len(spec.Nodes()) < 2 || !slices.Contains(spec.Nodes(), r.Roster.Self) {
+	if spec := policy.FindSpec(specs, app); spec != nil {
+		return spec.Nodes()
+	}
+	return nil
+}
+
+// trapsOf judges an app that this node may run, or has run. If its list has no other node, the result has only the stranded
+// directories, which matter when that list changes. It may hang.
+func (r *Reloader) trapsOf(app workload.Definition, traces workload.Traces) (_ trap.Findings, ok bool) {
+	list, self := r.listOf(app.Config, app.Name), r.Roster.Self
+	mayLeave := slices.ContainsFunc(list, func(n node.Name) bool { return n != self })
+	hasRun := !traces.Since.IsZero()
+	if !hasRun && (!mayLeave || !slices.Contains(list, self)) {
 		return trap.Findings{}, true
 	}
-	return workload.Of(app).Traps(spec.Nodes()[0] == r.Roster.Self || len(traces.Users) > 0, traces)
+	found, ok := workload.Of(app).Traps(hasRun || list[0] == self, traces)
+	if !mayLeave {
+		return trap.Findings{Stranded: found.Stranded}, ok
+	}
+	return found, ok
+}
+
+// gapsOf is trapsOf for the volumes of a project. Both the present list and that of the app's file count.
+func (r *Reloader) gapsOf(app workload.Definition) (workload.Gaps, error) {
+	next := r.listOf(app.Config, app.Name)
+	all := slices.Concat(next, r.listOf(r.Agent.Config(), app.Name))
+	moves := len(next) > 0 && slices.ContainsFunc(all, func(n node.Name) bool { return n != all[0] })
+	return workload.Of(app).StorageGaps(moves)
 }
 
 // watchStorage keeps the remarks about the apps' data current, until ctx ends.
@@ -77,7 +101,7 @@ func (r *Reloader) remarkStorage(c *config.Config, app workload.Definition) {
 		return
 	}
 	traces := r.earlierTraces(app.Name)
-	traces.Thorough = len(traces.Dirs) > 0 // on a standby, only "regent apply" needs the search
+	traces.Thorough = len(traces.Found) > 0 // on a standby, only "regent apply" needs the search
 	if found, ok := r.judgeStorage(app, traces); ok {
 		r.remark(c, app.Name, found.text)
 	}
@@ -102,7 +126,7 @@ type storageVerdict struct {
 func (r *Reloader) judgeStorage(app workload.Definition, traces workload.Traces) (_ storageVerdict, ok bool) {
 	var gaps storageVerdict
 	if app.Compose != "" {
-		found, err := workload.Of(app).StorageGaps()
+		found, err := r.gapsOf(app)
 		if err != nil {
 			return storageVerdict{}, errors.Is(err, fs.ErrNotExist) && r.watchedOf(app.Name) == nil // a file may have left with the app's disk
 		}
@@ -149,7 +173,7 @@ func (r *Reloader) findingsOf(app workload.Definition) trap.Findings {
 	if app.Compose == "" {
 		return found
 	}
-	gaps, _ := workload.Of(app).StorageGaps()
+	gaps, _ := r.gapsOf(app)
 	if len(gaps.Stranded()) > 0 {
 		found.Empty = append(found.Empty, gaps.Text())
 	} else if gaps.Text() != "" {

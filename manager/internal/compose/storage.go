@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/regent/regent/internal/policy/trap"
+	"github.com/regent/regent/internal/procinfo"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/status"
 )
@@ -192,6 +193,7 @@ type Declared struct {
 type place struct {
 	real          string // without links
 	missing, file bool   // a socket or a device is a file too
+	shared        bool   // it is on a network file system
 }
 
 // ofMachine matches what describes a machine, or ends with its boot. Some machines lack these files.
@@ -202,7 +204,11 @@ func (s store) keepsData(at place) bool {
 	if _, inContainer, isAnonymous := strings.Cut(string(s.name), ":/"); isAnonymous && s.name.IsVolume() {
 		isScratch = trap.IsScratch("/" + inContainer)
 	}
-	return s.writable && s.kind() != inMemory && !at.file && (!isScratch || within(s.dir, "/run/media"))
+	isShared := at.shared || procinfo.Mount{Type: s.Options["type"]}.IsRemote()
+	if !s.writable || s.kind() == inMemory || at.file || isShared {
+		return false
+	}
+	return !isScratch || within(s.dir, "/run/media")
 }
 
 func within(file, dir string) bool {
@@ -315,7 +321,7 @@ func (g Gaps) copiesAdvice() string {
 	case len(g.anonymous) > 0:
 		return "copy_every can copy " + status.JoinFirst(g.anonymous, 3, ", ") + " only if you move its files to a volume with a name. "
 	case g.needsCopies:
-		return "Add copy_every: 10s, unless all machines share that storage. "
+		return "Add copy_every: 10s, so that regent copies it. "
 	}
 	return ""
 }

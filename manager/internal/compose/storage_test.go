@@ -55,7 +55,7 @@ func lookAtExample(path string) place {
 
 func TestWhichStoresNeedAPlace(t *testing.T) {
 	for _, test := range []struct{ sources, keys, line, unknown string }{
-		{"db|ext|nfs|bound||/srv/a/", "", `data: [/srv/a, bound, db, ext, "s:/t4"] and disposable: [nfs]`, ""},
+		{"db|ext|nfs|bound||/srv/a/", "", `data: [/srv/a, bound, db, ext, "s:/t4"]`, ""},
 		{"db:ro|/srv/a:ro|media|ram|/srv/site.conf|/srv/app.sock", "", "", ""},
 		{"/var/run/docker.sock|/etc/localtime|/etc/timezone|/run/dbus|/dev|/dev/shm|/sys/fs/cgroup|/proc|/lib/modules", "", "", ""},
 		{"/running|/run/media/usb|/etc/letsencrypt|/srv/new", "", "data: [/etc/letsencrypt, /run/media/usb, /running, /srv/new]", ""},
@@ -76,7 +76,7 @@ func TestWhichStoresNeedAPlace(t *testing.T) {
 		all := storesOf(t, strings.Split(test.sources, "|")...)
 		g := declare(t, test.keys).gaps(all, lookAtExample)
 		if strings.Join(g.lines, " and ") != test.line || strings.Join(g.unknown, ", ") != test.unknown {
-			t.Errorf("%+v: got %q", test, g)
+			t.Errorf("%+v: got %+v", test, g)
 		}
 		if text := g.Text(); (text == "") != (test.line+test.unknown == "") || !strings.HasSuffix(text, test.line) || !strings.Contains(text, test.unknown) {
 			t.Errorf("%+v: the text is %q", test, text)

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/disk"
+	"github.com/regent/regent/internal/procinfo"
 	"github.com/regent/regent/manager/internal/systemd"
 	"github.com/regent/regent/policy/config"
 )
@@ -93,7 +94,9 @@ func (p App) CheckVolumes(names []config.Storage, hurry bool) (dirs []string, re
 
 func lookAt(path string) place {
 	info, err := os.Stat(path)
-	return place{real: disk.WithoutLinks(path), missing: errors.Is(err, fs.ErrNotExist), file: err == nil && !info.IsDir()}
+	at := place{real: disk.WithoutLinks(path), missing: errors.Is(err, fs.ErrNotExist), file: err == nil && !info.IsDir()}
+	at.shared = procinfo.MountAt(procinfo.Mounts(procinfo.Self), at.real).IsRemote()
+	return at
 }
 
 const (

@@ -144,7 +144,7 @@ func TestAnonymousVolumesOutliveTheirContainers(t *testing.T) {
 func TestLinksAreFollowedAlsoToWhatIsMissing(t *testing.T) {
 	dir, err := filepath.EvalSymlinks(t.TempDir())
 	must(t, err, os.Symlink("b/c", dir+"/a"), os.Symlink(dir+"/disk", dir+"/b"), os.Symlink("loop/x", dir+"/loop"), os.WriteFile(dir+"/file", nil, 0o600))
-	for path, want := range map[string]place{"/a/d": {dir + "/disk/c/d", true, false}, "/file": {dir + "/file", false, true}, "": {dir, false, false}} {
+	for path, want := range map[string]place{"/a/d": {real: dir + "/disk/c/d", missing: true}, "/file": {real: dir + "/file", file: true}, "": {real: dir}} {
 		if got := lookAt(dir + path); got != want {
 			t.Errorf("%s: got %v, want %v", path, got, want)
 		}

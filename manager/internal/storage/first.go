@@ -80,6 +80,9 @@ func (c *counter) add(ctx context.Context, d Dir, top string, origin trap.Origin
 			text = fmt.Append(nil, info.Size(), info.ModTime().Unix())
 		}
 		part.Bytes += info.Size()
+		if info.Size() >= appdata.PageSize {
+			part.Pages++
+		}
 		part.Sum = crc32.Update(part.Sum, crc32.IEEETable, append([]byte(name), text...))
 		c.content.HasState = c.content.HasState || origin == trap.ByAdmin && !file.IsInstalled()
 		return nil

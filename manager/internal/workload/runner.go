@@ -34,7 +34,7 @@ type Host struct {
 	Remark    func(machine.Remarked)
 	Log       *slog.Logger
 
-	// WatchState looks for the state of an instance until end() is called, which takes a last look. It may be nil.
+	// WatchState looks for the state of an instance until end() is called, which takes a last look. Both may be nil.
 	WatchState func(Definition, *run.Instance) (end func())
 
 	Files, OtherFiles string // directories for the logins of commands; the second is for those of other users

@@ -29,7 +29,9 @@ type Traces struct {
 	Since     time.Time // the app has run here from then on
 	Processes []int
 	Users     []int    // of its processes, also of those that have ended
-	Dirs      []string // where its processes have worked, or where earlier looks have found state
+	Dirs      []string // where its processes have worked
+	Outputs   []string // the files that have got their output
+	Found     []string // where earlier looks have found state
 
 	links []string // the symbolic links in its data
 }
@@ -42,6 +44,7 @@ func (t Traces) WithProcesses(pids []int) Traces {
 	t.Processes = slices.Sorted(slices.Values(pids))
 	t.Processes = t.Processes[:min(len(pids), processesMax)]
 	t.Users, t.Dirs = slices.Clone(t.Users), slices.Clone(t.Dirs)
+	t.Outputs = slices.Clone(t.Outputs)
 	inherited, _ := os.Getwd()
 	for i, pid := range t.Processes {
 		if uid := procinfo.User(pid); uid >= 0 && !slices.Contains(t.Users, uid) {
@@ -49,6 +52,11 @@ func (t Traces) WithProcesses(pids []int) Traces {
 		}
 		if i >= workDirsMax || len(t.Dirs) >= processesMax {
 			continue
+		}
+		for _, file := range procinfo.Outputs(pid) {
+			if i == 0 && !slices.Contains(t.Outputs, file) { // a script may send the output of a later process to its state
+				t.Outputs = append(t.Outputs, file)
+			}
 		}
 		if dir := procinfo.WorkDir(pid); dir != "" && dir != inherited && !slices.Contains(t.Dirs, dir) {
 			t.Dirs = append(t.Dirs, dir)
@@ -77,7 +85,7 @@ func (d Definition) newStateSearch(t Traces, outline systemdunit.Outline) *state
 		s.named = append(s.named, dirsOf(app)...)
 		paths = append(paths, dirsOf(config.App{Data: app.Disposable})...)
 	}
-	for _, each := range slices.Concat(s.named, paths, s.service.Scratch()) {
+	for _, each := range slices.Concat(s.named, paths, s.service.Scratch(), t.Outputs) {
 		if each != "" {
 			s.covered = append(s.covered, each, disk.WithoutLinks(each))
 		}
@@ -120,6 +128,17 @@ func (s *stateSearch) find(ctx context.Context) []string {
 		sight.Trees = append(sight.Trees, s.otherTrees(ctx)...)
 	}
 	var dirs []string
+	for _, place := range s.traces.Found { // a file need not be open at each look
+		target := disk.WithoutLinks(place)
+		if !filepath.IsAbs(place) || within(s.covered, place) || !s.stays(target) {
+			continue
+		}
+		if info, err := os.Stat(target); err == nil && hasContent(info) {
+			dirs = append(dirs, place)
+		} else {
+			sight.Trees = append(sight.Trees, s.read(ctx, trap.Tree{Dir: target}, nil, nil))
+		}
+	}
 	for _, dir := range sight.State() {
 		dirs = append(dirs, strings.Replace(dir, "/var/lib/private/", "/var/lib/", 1)) // the key names the link of DynamicUser=
 	}
@@ -190,20 +209,21 @@ func (s *stateSearch) otherTrees(ctx context.Context) (all []trap.Tree) {
 	if len(owned) == 0 && !slices.ContainsFunc(used, s.maySearch) {
 		return nil
 	}
-	others := s.pathsOfOthers()
+	ofJobs, ofOthers := s.pathsOfJobs(), s.namedByOthers()
 	for _, dir := range slices.Concat(trap.Outermost(owned), used) {
 		if !s.maySearch(dir) {
 			continue
 		}
 		t := trap.Tree{Dir: disk.WithoutLinks(dir)}
 		isRead := slices.ContainsFunc(all, func(earlier trap.Tree) bool { return appdata.Contains(earlier.Dir, t.Dir) })
-		if isRead || within(others, t.Dir) || isHomeOfPerson(t.Dir) {
+		isOfOther := within(ofOthers, t.Dir) && !slices.Contains(used, dir)
+		if isRead || isOfOther || isHomeOfPerson(t.Dir) {
 			continue
 		}
 		if slices.Contains(owned, dir) {
 			t.Claim = trap.Owned
 		}
-		all = append(all, s.read(ctx, t, users, others))
+		all = append(all, s.read(ctx, t, users, ofJobs))
 	}
 	return all
 }
@@ -221,14 +241,14 @@ func isHomeOfPerson(dir string) bool {
 }
 
 // read adds the files of these users to a tree. Without users, it takes all files.
-func (s *stateSearch) read(ctx context.Context, t trap.Tree, users []int, others []string) trap.Tree {
+func (s *stateSearch) read(ctx context.Context, t trap.Tree, users []int, ofJobs []string) trap.Tree {
 	target := disk.WithoutLinks(t.Dir)
 	isMount := func(dir string) bool {
 		return slices.ContainsFunc(s.mounts, func(m procinfo.Mount) bool { return m.Path == dir })
 	}
 	storage.Explore(ctx, []string{t.Dir}, func(file string, entry fs.DirEntry) (enter bool) {
 		real := target + strings.TrimPrefix(file, t.Dir)
-		if within(s.covered, file) || within(s.covered, real) || within(others, real) || isMount(real) && !s.stays(real) {
+		if within(s.covered, file) || within(s.covered, real) || isMount(real) && !s.stays(real) {
 			return false
 		}
 		if entry.IsDir() {
@@ -238,6 +258,9 @@ func (s *stateSearch) read(ctx context.Context, t trap.Tree, users []int, others
 		info, err := entry.Info()
 		if err == nil && hasContent(info) {
 			isForeign := users != nil && !slices.Contains(users, disk.Owner(info))
+			if within(ofJobs, real) && !trap.IsDatabase(file) { // a backup may have the app's directory as its own
+				isForeign = true
+			}
 			t.Files = append(t.Files, trap.File{Path: file, Mode: info.Mode(), Changed: info.ModTime(), IsForeign: isForeign})
 		}
 		return false
@@ -284,7 +307,10 @@ func (s *stateSearch) serviceName() string {
 
 // uidOf takes a name or a number. It returns -1 if there is no such user.
 func uidOf(name string) int {
-	if u, err := osuser.Lookup(name); name != "" && err == nil {
+	if name == "" {
+		return -1
+	}
+	if u, err := osuser.Lookup(name); err == nil {
 		name = u.Uid
 	}
 	uid, err := strconv.Atoi(name)
@@ -369,16 +395,21 @@ func (s *stateSearch) sharesUser(uid int) bool {
 	})
 }
 
-var pathInCommand = regexp.MustCompile(`(?:^|[\s=<>"'])(/[\w.@/-]+)`)
-
-// pathsOfOthers returns what other apps have named, and where jobs may write.
-func (s *stateSearch) pathsOfOthers() (all []string) {
+// namedByOthers returns the data of the other apps, which may have the same user.
+func (s *stateSearch) namedByOthers() (all []string) {
 	for _, app := range s.Config.Apps {
-		if app.Name == s.Name {
-			continue
-		}
 		all = append(all, dirsOf(app)...)
 		all = append(all, dirsOf(config.App{Data: app.Disposable})...)
+	}
+	return all
+}
+
+// output matches a path to which a command writes. Any other may be what a backup reads.
+var output = regexp.MustCompile(`(?:>|\s-o|\s--output[= ])\s*["']?(/[\w.@/-]+)`)
+
+// pathsOfJobs returns where jobs may write.
+func (s *stateSearch) pathsOfJobs() (all []string) {
+	for _, app := range s.Config.Apps {
 		if !app.Schedule.IsSet() {
 			continue
 		}
@@ -388,10 +419,9 @@ func (s *stateSearch) pathsOfOthers() (all []string) {
 		}
 		all = append(all, app.Dir, outline.WorkDir)
 		all = append(all, outline.StateDirs...)
-		for _, word := range slices.Concat(app.Command, slices.Concat(outline.Commands...)) {
-			for _, found := range pathInCommand.FindAllStringSubmatch(word, -1) {
-				all = append(all, filepath.Clean(found[1]))
-			}
+		line := strings.Join(slices.Concat(app.Command, slices.Concat(outline.Commands...)), " ")
+		for _, found := range output.FindAllStringSubmatch(line, -1) {
+			all = append(all, filepath.Clean(found[1]))
 		}
 	}
 	return slices.DeleteFunc(all, func(dir string) bool { return dir == "" || trap.IsSystemDir(dir) })

@@ -10,13 +10,12 @@ import (
 // stateWatch is the promise that the node looks for the state of an instance, and once more after its end.
 type stateWatch struct{ Definition }
 
-// stateWatchOf leaves out jobs. The node can't tell the files of an app in Go from its own, so it looks only into its data.
-func stateWatchOf(d Definition) []Resource {
-	hasProcesses := Workload{body: bodyOf(d)}.HasProcesses()
-	if d.Schedule.IsSet() || !hasProcesses && len(d.Data)+len(d.Mounts) == 0 {
-		return nil
-	}
-	return []Resource{stateWatch{d}}
+// stateWatchOf gives every app this resource: one that has become a job may still have stranded state in its record.
+func stateWatchOf(d Definition) []Resource { return []Resource{stateWatch{d}} }
+
+// MayHaveState is false for a job. The node can't tell the files of an app in Go from its own, so it looks only into its data.
+func (w Workload) MayHaveState() bool {
+	return !w.def.Schedule.IsSet() && (w.HasProcesses() || len(w.def.Data)+len(w.def.Mounts) > 0)
 }
 
 func (stateWatch) Refusal() error     { return nil }
@@ -33,6 +32,9 @@ func (w stateWatch) Take(h Host, i *run.Instance, s run.Start) (func() error, er
 		return nil, nil
 	}
 	end := h.WatchState(w.Definition, i)
+	if end == nil {
+		return nil, nil
+	}
 	return func() error {
 		end()
 		return nil

@@ -123,12 +123,14 @@ func (w Workload) AwaitsProject() bool {
 	return w.def.comesWithFirstCopy(err)
 }
 
+// Gaps is the result of StorageGaps.
+type Gaps = compose.Gaps
+
 // StorageGaps compares the app's Compose project with its keys "mount", "data" and "disposable". It blocks if a disk hangs.
-func (w Workload) StorageGaps() (compose.Gaps, error) {
+func (w Workload) StorageGaps(moves bool) (compose.Gaps, error) {
 	d := w.def
 	declared := compose.Declared{Data: d.Data, Disposable: d.Disposable, File: d.Compose, Copies: d.CopyEvery > 0}
-	spec, hasList := d.Config.Spec(d.Name)
-	declared.Moves = hasList && len(spec.Nodes()) > 1 && !d.Schedule.IsSet()
+	declared.Moves = moves && !d.Schedule.IsSet()
 	for _, m := range d.disksAtStart() {
 		declared.Mounts = append(declared.Mounts, m.Path)
 	}

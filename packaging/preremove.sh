@@ -9,3 +9,4 @@ else
 fi
 # The units stay blocked, because an enabled one would start as a second instance. This line only tells how to go on.
 regent release --all --keep-blocked || true
+rm -rf /run/regent-marks

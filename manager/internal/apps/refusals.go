@@ -7,6 +7,7 @@ import (
 
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager/internal/unit"
+	"github.com/regent/regent/manager/run/osproc"
 	"github.com/regent/regent/policy/config"
 )
 
@@ -44,7 +45,19 @@ func (r *Reloader) refusals(files *config.Config) (all []config.Refusal) {
 func (r *Reloader) surveyRefusals(s *config.Survey, files *config.Config) {
 	for _, refusal := range r.refusals(files) {
 		cause, _, _ := strings.Cut(strings.TrimPrefix(refusal.Message, "app "+string(refusal.App)+": "), ". ")
-		wayOut := strings.ReplaceAll(refusal.Hint, ". ", "; ") // the command prints only one hint for all causes
-		s.Refuse(refusal.App, cause+" ("+wayOut+"). fix the files, and run the command again")
+		s.Refuse(refusal.App, cause+". "+refusal.Hint)
 	}
+	for i, text := range async.Map(files.Apps, func(a config.App) string { return r.mountOfUnit(files, a) }) {
+		if text != "" {
+			s.Refuse(files.Apps[i].Name, text)
+		}
+	}
+}
+
+// mountOfUnit names a disk that the app's unit would mount on several machines, or returns "".
+func (r *Reloader) mountOfUnit(files *config.Config, a config.App) string {
+	if a.Compose != "" || !files.TakesUnit(r.Roster.Self, a.Unit) || len(r.listOf(files, a.Name)) < 2 {
+		return ""
+	}
+	return osproc.UnitMountWarning(a.Unit)
 }

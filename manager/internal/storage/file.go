@@ -159,7 +159,13 @@ func (o *opened) write(s appdata.Stamp) error {
 		if err == nil {
 			_, err = f.Write(append(text, '\n'))
 		}
-		if err = cmp.Or(err, f.Sync(), f.Close()); err == nil {
+		if err == nil {
+			err = f.Sync()
+		}
+		if closeErr := f.Close(); err == nil {
+			err = closeErr
+		}
+		if err == nil {
 			err = o.root.Rename(next, o.file)
 		}
 		if err != nil {

@@ -32,8 +32,10 @@ var (
 // Login is the directory of the cgroup of a login.
 type Login string
 
-// Processes returns the processes of the login.
-func (l Login) Processes() []int { return PIDsIn(string(l) + "/cgroup.procs") }
+// Processes returns the processes of the login, without this node's placeholder.
+func (l Login) Processes() []int {
+	return slices.DeleteFunc(PIDsIn(string(l)+"/cgroup.procs"), isPlaceholder)
+}
 
 var loginSearch struct {
 	sync.Mutex // held during a search
@@ -153,6 +155,7 @@ func (l Login) moveTo(cgroup string) {
 	if len(pids) == 0 || l.mayBeOpening(pids) {
 		return
 	}
+	l.keepOpen(cgroup)
 	_ = os.Mkdir(cgroup, 0o755) // systemd removes the cgroup of a unit whose start has left it empty
 	for _, pid := range pids {
 		_ = os.WriteFile(cgroup+"/cgroup.procs", []byte(strconv.Itoa(pid)), 0) // a kill also reaches what stays outside
@@ -185,7 +188,9 @@ func FollowLogins(cgroup string) (stop func()) {
 		followed.stop = async.Start(context.Background(), fetchFollowed)
 	}
 	followed.cgroups[cgroup] = true
+	allowPlaceholders(cgroup)
 	return func() {
+		defer endPlaceholders(cgroup)
 		followed.Lock()
 		delete(followed.cgroups, cgroup)
 		wasLast, stop := len(followed.cgroups) == 0, followed.stop

@@ -3,6 +3,7 @@ package config
 // This file knows the programs that hand their work to a daemon.
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strings"
@@ -52,20 +53,42 @@ func (e Escape) Hint() string {
 // A call that starts no work, such as "docker logs", does not count. Neither do su and sudo, whose work ends with the app.
 func FindEscape(command []string) Escape { return firstEscape(callsOf(command)) }
 
-// FindEscapeInUnit takes the commands of a unit's ExecStart, and those of ExecStartPre. The latter often prepare the start with
-// such a program. They count only if ExecStart then follows their work, as "docker wait" does after "docker start".
+// FindEscapeInUnit takes the commands of a unit's ExecStart, and those of ExecStartPre and ExecStartPost. The latter often prepare the
+// start with such a program. They count only if they leave a container running, or if ExecStart follows their work, as "docker wait" does.
 //
 // barsStart says that a node does not even start such a unit. The other units may run today, so only "regent apply" refuses them.
 func FindEscapeInUnit(main, helpers [][]string) (e Escape, barsStart bool) {
 	calls := slices.Concat(convert(main, callsOf)...)
-	for _, c := range slices.Concat(convert(helpers, callsOf)...) {
-		if slices.ContainsFunc(calls, func(other call) bool { return other.program() == c.program() && other.hasVerb("wait", "logs") }) {
-			calls = append(calls, c)
+	calls = slices.DeleteFunc(calls, func(c call) bool { return c.escape() == initScript }) // a script that systemd runs stays in the unit
+	for i, c := range calls {
+		isBehindRare := func(other call) bool {
+			return other.isRare() && slices.ContainsFunc(other.args, func(arg string) bool { return strings.Contains(arg, c.word) })
+		}
+		if found := escapeAt(calls, i); found != "" {
+			e = cmp.Or(e, found)
+			barsStart = barsStart || !c.isRare() && !slices.ContainsFunc(calls[:i], isBehindRare)
 		}
 	}
-	calls = slices.DeleteFunc(calls, func(c call) bool { return c.escape() == initScript }) // a script that systemd runs stays in the unit
-	e = firstEscape(calls)
-	return e, e != "" && !slices.ContainsFunc(calls, call.isRare)
+	for _, c := range slices.Concat(convert(helpers, callsOf)...) {
+		follows := func(other call) bool { return other.program() == c.program() && other.hasVerb("wait", "logs") }
+		switch i := slices.IndexFunc(calls, follows); {
+		case e != "" || c.escape() == "" || c.escape() == initScript:
+		case i >= 0:
+			e, barsStart = c.escape(), !calls[i].isRare()
+		case c.leavesContainer():
+			e = c.escape()
+		}
+	}
+	return e, barsStart
+}
+
+var detached = regexp.MustCompile(`^(-[a-z]*d[a-z]*|--detach|--wait)$`)
+
+func (c call) leavesContainer() bool {
+	if !slices.Contains([]string{"docker", "docker-compose", "nerdctl", "podman", "podman-compose"}, c.program()) {
+		return false
+	}
+	return c.hasVerb("start") || c.hasVerb("run", "up") && slices.ContainsFunc(c.args, detached.MatchString)
 }
 
 var rarePrograms = regexp.MustCompile(`^(` + rareWrappers + `|run0|autossh|invoke-rc\.d|pm2|ctr|lxc|incus|lxc-(attach|execute)|pct|qm|VBoxManage|vboxmanage)$`)
@@ -82,12 +105,33 @@ func (c call) isRare() bool {
 }
 
 func firstEscape(calls []call) Escape {
-	for _, c := range calls {
-		if e := c.escape(); e != "" {
+	for i := range calls {
+		if e := escapeAt(calls, i); e != "" {
 			return e
 		}
 	}
 	return ""
+}
+
+// escapeAt spares a call that only prepares the work, as in: until docker exec db pg_isready; do sleep 1; done; exec app
+func escapeAt(calls []call, i int) Escape {
+	c := calls[i]
+	endsByItself := c.program() == "ssh" || c.hasVerb("exec") && !slices.ContainsFunc(c.args, detached.MatchString)
+	isWork := func(later call) bool {
+		return later.word == "exec" && len(later.args) > 0 && !slices.Contains([]string{"sleep", "tail", "cat"}, call{word: later.args[0]}.program())
+	}
+	if endsByItself && slices.ContainsFunc(calls[i+1:], isWork) {
+		return ""
+	}
+	return c.escape()
+}
+
+// OpensLogin reports whether a command lets logind take its work out of the app's cgroup.
+func OpensLogin(command []string) bool {
+	return slices.ContainsFunc(callsOf(command), func(c call) bool {
+		asksForIt := slices.ContainsFunc(c.args, func(arg string) bool { return slices.Contains([]string{"-i", "-iu", "--login"}, arg) })
+		return c.program() == "su" || c.program() == "sudo" && asksForIt
+	})
 }
 
 func (c call) escape() Escape {
@@ -121,7 +165,7 @@ func (c call) handsOver() bool {
 	case "kubectl":
 		return c.hasVerb("run", "exec", "debug")
 	case "supervisorctl", "pm2":
-		return c.hasVerb("start", "restart", "resurrect")
+		return c.hasVerb("start", "restart", "resurrect") && !slices.Contains(c.args, "--no-daemon")
 	case "virsh", "machinectl", "lxc", "incus", "pct", "qm", "VBoxManage", "vboxmanage":
 		return c.hasVerb("start", "startvm", "restart", "create", "launch", "resume", "restore", "exec", "shell")
 	case "ssh":

@@ -89,6 +89,9 @@ func TestFindEscapeInUnit(t *testing.T) {
 		{"ssh -N -R 1:a:2 host", "ssh host fuser -k 1/tcp", "", false},
 		{"/etc/init.d/bot start", "", "", false},
 		{"sudo -u bob ./bot", "", "", false},
+		{"true", "docker compose up -d", "docker", false},
+		{"sleep infinity", "docker start x", "docker", false},
+		{"./bot", "systemctl start redis", "", false},
 		{"lxc start x", "", "lxc", false}, // version 0.6.0 has started these
 		{"podman wait x", "podman start x", "podman", false},
 		{"chpst -u bob docker run x", "", "docker", false},
@@ -100,19 +103,30 @@ func TestFindEscapeInUnit(t *testing.T) {
 	}
 }
 
+func TestAnotherCallDoesNotLetAUnitStart(t *testing.T) {
+	for _, script := range []string{"docker run x | systemd-cat", "systemd-cat echo hi; docker run x", "podman run -d x; podman wait x"} {
+		if _, barsStart := FindEscapeInUnit([][]string{{"sh", "-c", script}}, nil); !barsStart {
+			t.Errorf("%s may start", script)
+		}
+	}
+}
+
 func TestOnlyAnAppThatKeepsRunningIsRefusedForItsCommand(t *testing.T) {
 	for keys, want := range map[string]string{
-		"command: [docker, run, -e, KEY=secret, x]":                     "the key compose",
-		"command: [sudo, systemctl, start, x]":                          "the key unit",
-		"command: [podman, run, x]":                                     "--cgroups=split",
-		"command: [ssh, host, bot, secret]":                             "ssh -N",
-		"command: [lxc, start, x], freeze: 60s":                         "uses lxc", // a node still boots with it
-		"command: [docker, exec, db, dump], schedule: '@daily'":         "",
-		"command: [ssh, host, dump], schedule: '@daily'":                "",
-		"command: [su, '-', bob, -c, bot]":                              "",
-		"command: [bot], cleanup: [systemctl, restart, x]":              "",
-		"command: [bot], announce: [ssh, host, point]":                  "",
-		"command: [bot], health: {exec: [docker, exec, x, pg_isready]}": "",
+		"command: [docker, run, -e, KEY=secret, x]":                                        "the key compose",
+		"command: [sudo, systemctl, start, x]":                                             "the key unit",
+		"command: [podman, run, x]":                                                        "--cgroups=split",
+		"command: [ssh, host, bot, secret]":                                                "ssh -N",
+		"command: [lxc, start, x], freeze: 60s":                                            "uses lxc", // a node still boots with it
+		"command: [docker, exec, db, dump], schedule: '@daily'":                            "",
+		"command: [ssh, host, dump], schedule: '@daily'":                                   "",
+		"command: [sh, -c, 'until docker exec db pg_isready; do sleep 1; done; exec bot']": "",
+		"command: [sh, -c, 'ssh host bot; exec sleep infinity']":                           "ssh -N",
+		"command: [pm2, start, bot.js, --no-daemon]":                                       "",
+		"command: [su, '-', bob, -c, bot]":                                                 "",
+		"command: [bot], cleanup: [systemctl, restart, x]":                                 "",
+		"command: [bot], announce: [ssh, host, point]":                                     "",
+		"command: [bot], health: {exec: [docker, exec, x, pg_isready]}":                    "",
 	} {
 		c := yamlConfig(t, webWith(keys))
 		got := fmt.Sprintln(Diagnostics(c.WarningsAndRefusals()))

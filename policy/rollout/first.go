@@ -95,11 +95,20 @@ func (p *planner) isContested(app policy.App) bool {
 		if policy.FindSpec(p.wanted, app).Better(first, o.Node) {
 			break
 		}
-		if len(appdata.Rivals(o, offers)) > 0 {
+		if len(appdata.Rivals(o, offers)) > 0 || p.servesElsewhere(app, o) {
 			return true
 		}
 	}
 	return false
+}
+
+// servesElsewhere reports whether the unit runs on just one other machine, which has other files, and no fewer. A database
+// may keep a little data in room that it has reserved.
+func (p *planner) servesElsewhere(app policy.App, first appdata.Offered) bool {
+	return slices.ContainsFunc(p.offers(app), func(o appdata.Offered) bool {
+		isAlone := slices.Equal(p.serving(app), []node.Name{o.Node})
+		return isAlone && o.Service != first.Service && o.Service.Bytes >= first.Service.Bytes
+	})
 }
 
 // mayHaveUnseenData reports whether a machine that does not answer may have the app's real files.

@@ -12,7 +12,7 @@ import (
 
 // In the scene, the unit runs on a and b.
 func TestOnlyAPersonChoosesBetweenTwoSetsOfFirstData(t *testing.T) {
-	const none, fresh, real = 0, 88, 60_000
+	const none, fresh, real = 0, 39_000_000, 46_000_000
 	for name, c := range map[string]struct {
 		bytes  [3]int64
 		chosen string
@@ -20,7 +20,7 @@ func TestOnlyAPersonChoosesBetweenTwoSetsOfFirstData(t *testing.T) {
 		says   string
 	}{
 		"fresh standbys":            {bytes: [3]int64{real, fresh, fresh}, says: "start web on a@h"},
-		"all are fresh":             {bytes: [3]int64{none, fresh, fresh}, says: "start web on a@h"},
+		"all are fresh":             {bytes: [3]int64{fresh, fresh, fresh}, says: "start web on a@h"},
 		"the second has served":     {bytes: [3]int64{fresh, real, fresh}, says: "--data-from web=MACHINE"},
 		"the first has saved never": {bytes: [3]int64{none, real, none}, says: "--data-from web=MACHINE"},
 		"the second is chosen":      {bytes: [3]int64{fresh, real, fresh}, chosen: "b", says: "start web on b@h"},

@@ -47,6 +47,7 @@ const (
 	RemarkContainer RemarkKind = "container" // a container of the app is unhealthy or paused, or Docker does not tell
 	RemarkStopped   RemarkKind = "stopped"   // the node has stopped containers that ran without regent
 	RemarkStorage   RemarkKind = "storage"   // an app would not find all its data on another machine, or a Compose project names data that it does not have
+	RemarkEscapes   RemarkKind = "escapes"   // the app hands its work to processes that the node can't stop
 	RemarkTimer     RemarkKind = "timer"     // a systemd timer triggers the app's unit, but the app has no schedule
 
 	RemarkVoterAddress RemarkKind = "voter_address" // the machine has lost the address at which the others seek its voter

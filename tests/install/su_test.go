@@ -53,9 +53,13 @@ func TestWorkOfAnotherUserStaysWithItsApp(t *testing.T) {
 	m.awaits(t, "! pgrep -u shop -xf 'sleep 778'", "") // a check has left it
 	m.awaits(t, "sudo regent status --check", "all is well")
 
+	t.Log("the user stays logged in, so logind removes none of its semaphores")
+	m.asRoot(t, "ps -C cat -o cgroup= | grep -q user-$(id -u shop).slice/session-")
+
 	t.Log("a planned stop gives the work its signal and its time, and a cleanup leaves nothing either")
 	m.asRoot(t, "for app in "+strings.Join(apps, " ")+"; do regent stop $app & done; wait; cd /run/shop; ls script.saved daemon.saved sudo.saved")
 	m.run(t, noWork)
+	m.awaits(t, "! ps -C cat -o cgroup= | grep user-$(id -u shop).slice", "")
 }
 
 // TestNoChildOutlivesItsNode kills all processes of regent while nothing would start the node again.

@@ -166,6 +166,7 @@ func TestLimitsApplyToExecChecks(t *testing.T) {
     start_timeout: 10m
     ready: {exec: [sh, -c, 'ulimit -Hn; exec dd if=/dev/zero of=/dev/null bs=200M count=1'], interval: 1s, timeout: 1m}`)
 	m.Until("the check reaches its limit", client, func(d manager.ClusterStatus) bool {
-		return strings.Contains(d.Apps[0].Check, "out of memory (limits.memory is 32M): 77")
+		return strings.Contains(d.Apps[0].Check, "out of memory (limits.memory is 32M)")
 	})
+	wait.For(t, "the check has the limit of files", func() bool { return strings.Contains(m.Run("why", "web").Out, ": 77") })
 }

@@ -91,9 +91,9 @@ func TestTheListDoesNotChooseTheFirstData(t *testing.T) {
 		c.Known, c.Files = true, 1
 		return appdata.Report{State: appdata.Fit, First: c}
 	}
-	fresh := with(appdata.Content{Service: appdata.Part{Bytes: 88, Sum: 1}})
-	used := with(appdata.Content{Service: appdata.Part{Bytes: 60_000, Sum: 2}})
-	alsoUsed := with(appdata.Content{Service: appdata.Part{Bytes: 50_000, Sum: 3}})
+	fresh := with(appdata.Content{Service: appdata.Part{Bytes: 39e6, Sum: 1}})
+	used := with(appdata.Content{Service: appdata.Part{Bytes: 60e6, Sum: 2}})
+	alsoUsed := with(appdata.Content{Service: appdata.Part{Bytes: 50e6, Sum: 3}})
 	for name, each := range map[string]struct {
 		found [3]appdata.Report
 		want  string

@@ -48,7 +48,6 @@ const (
 	freshMax   = 64 << 10 // but by at most so many bytes,
 	freshMin   = 8        // and by at least so many
 
-	emptyDump  = 96        // bytes; a service that has stopped once may leave a file that says nothing, as Redis does
 	packageMax = 256 << 20 // bytes; MySQL 8 makes the largest empty database, with about 200 MB
 	staleAfter = time.Hour // data that has rested so much longer than another machine's may be an old copy
 )
@@ -82,9 +81,7 @@ func looksFresh(o, chosen Offered, others []Offered, part func(Content) Part) bo
 		}
 	}
 	switch {
-	case theirs.Bytes <= emptyDump:
-		return true
-	case theirs.Bytes > packageMax || o.More:
+	case theirs.Bytes > packageMax || o.More || theirs.Bytes >= ours.Bytes+PageSize:
 		return false
 	case !isNear(theirs, least): // some services fill their directory by themselves, as Prometheus does, but far less than real use
 		return theirs.Bytes <= 3*least.Bytes && 10*(theirs.Bytes-least.Bytes) <= ours.Bytes-least.Bytes

@@ -28,11 +28,13 @@ func TestOnlyAFreshPackageIsNoRival(t *testing.T) {
 		on   []Content // a, b and c
 		want string    // the rivals of a
 	}{
-		"Redis is fresh everywhere":    {[]Content{{}, service(88), service(89)}, "[]"},
-		"Redis has served on a":        {[]Content{service(60_000), service(88), {}}, "[]"},
-		"Redis has one key on b":       {[]Content{service(88), service(106), service(88)}, "[n@b]"},
-		"Redis has served on both":     {[]Content{service(60_000), service(5000), service(88)}, "[n@b]"},
-		"fresh PostgreSQL":             {[]Content{service(39_000_000), service(39_008_000), service(39_016_000)}, "[]"},
+		"Redis is fresh everywhere":    {[]Content{{}, {}, {}}, "[]"},
+		"Redis has served on a":        {[]Content{service(60_000), {}, {}}, "[]"},
+		"Redis has one key on b":       {[]Content{{}, service(106), {}}, "[n@b]"},
+		"Redis has served on both":     {[]Content{service(60_000), service(5000), {}}, "[n@b]"},
+		"fresh PostgreSQL":             {[]Content{service(39_000_000), service(39_000_040), service(39_000_900)}, "[]"},
+		"a little in use on a":         {[]Content{service(39_100_000), service(39_008_000), service(39_016_000)}, "[]"},
+		"one more page on b":           {[]Content{service(64_020_480), service(64_024_576), service(64_020_480)}, "[n@b]"},
 		"PostgreSQL has served on b":   {[]Content{service(39_000_000), service(46_500_000), service(39_000_000)}, "[n@b]"},
 		"a new first machine":          {[]Content{service(39_000_000), service(90_000_000), service(90_000_000)}, "[n@b n@c]"},
 		"an old, larger database":      {[]Content{service(90_000_000), service(50_000_000), service(39_000_000)}, "[n@b]"},

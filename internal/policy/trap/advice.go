@@ -4,6 +4,7 @@ package trap
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -27,6 +28,8 @@ type Place struct {
 // namesMax keeps the cause short. The lines to add have all directories.
 const namesMax = 3
 
+var mailInHome = regexp.MustCompile(`^/home/[^/]+/(Maildir|mail)$`)
+
 // advise returns the cause, and the lines that keep the state.
 func (k Keys) advise(state []Place) string {
 	var all, files []string
@@ -43,6 +46,9 @@ func (k Keys) advise(state []Place) string {
 	}
 	if !k.Copies {
 		cure += " and copy_every: 10s"
+	}
+	if slices.ContainsFunc(all, mailInHome.MatchString) {
+		cure += ". Each new user would need an entry too, so better keep all mail in one directory" + seeRecipe + "postfix-with-dovecot"
 	}
 	return strings.Join([]string{cause, cure, "Only if that state may be lost, write instead: " + config.StorageLine("disposable", replacing(k.Disposable, all))}, ". ")
 }

@@ -13,7 +13,7 @@ const homes = "/home/*"
 
 func postfixMail(s Settings) []string {
 	if box := s.value("home_mailbox"); box != "" && box != emptyValue {
-		return []string{path.Join(homes, box)}
+		return withRoot([]string{path.Join(homes, box)})
 	}
 	return nil
 }
@@ -46,6 +46,16 @@ func dovecotMail(s Settings) (patterns []string) {
 		}
 		place = homeOfUser.ReplaceAllString(place, homes)
 		patterns = append(patterns, path.Clean(variable.ReplaceAllString(place, "")))
+	}
+	return withRoot(patterns)
+}
+
+// withRoot adds the mail of root, whose home is elsewhere.
+func withRoot(patterns []string) []string {
+	for _, each := range patterns {
+		if box, ok := strings.CutPrefix(each, homes+"/"); ok {
+			patterns = append(patterns, path.Join("/root", box))
+		}
 	}
 	return patterns
 }

@@ -31,14 +31,21 @@ func OriginOf(dir string, hasPackagedUnit bool, owner int) Origin {
 
 var welcomePage = regexp.MustCompile(`<title>\s*(Welcome to nginx!|Apache2 \w+ Default Page|Welcome page<|Caddy works!)`)
 
-// ofRun matches what PostgreSQL makes anew, depending on how long it has run, and how it has stopped.
-var ofRun = regexp.MustCompile(`(^|/)(pg_internal\.init|postmaster\.opts|pg_stat/[^/]+|\d+_(fsm|vm))$`)
+// ofRun matches what PostgreSQL and MariaDB make anew, depending on how long they have run, and how they have stopped.
+var ofRun = regexp.MustCompile(`(^|/)(pg_internal\.init|postmaster\.opts|pg_stat/[^/]+|ib_buffer_pool|aria_log\.\d+|mysql_upgrade_info|\d+_(fsm|vm))$`)
+
+// At each stop, Redis and Mosquitto write a file that has at most emptyDump bytes if they have nothing to keep.
+var dump = regexp.MustCompile(`(\.rdb|mosquitto\.db)$`)
+
+const emptyDump = 96
 
 // Counts reports whether a file may tell one set of data from another. Its path is relative, and its content may be missing.
 func (o Origin) Counts(f File, content []byte) bool {
 	isUnpacked := o == InEtc && f.Changed.Nanosecond() == 0 // dpkg and rpm keep whole seconds, which no edit does
 	isWelcome := strings.HasPrefix(path.Base(f.Path), "index.") && welcomePage.Match(content)
-	return !isUnpacked && !isWelcome && !isScratchFile(f.Path) && !ofRun.MatchString(f.Path)
+	isEmpty := f.Size == 0 || dump.MatchString(f.Path) && f.Size <= emptyDump
+	isMadeAnew := isScratchFile(f.Path) || ofRun.MatchString(f.Path)
+	return !isUnpacked && !isWelcome && !isEmpty && !isMadeAnew
 }
 
 // IsInstalled reports whether a file looks like a part of a program or of its settings, which an admin puts on all machines.

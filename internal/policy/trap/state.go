@@ -16,6 +16,7 @@ import (
 // File is a regular file that is not empty, and that none of the keys data, mount and disposable covers.
 type File struct {
 	Path    string
+	Size    int64
 	Mode    fs.FileMode
 	Changed time.Time
 

@@ -115,19 +115,19 @@ func TestTheAdviceHasTheWholeLine(t *testing.T) {
 
 func TestTheSettingsSayWhereTheMailIs(t *testing.T) {
 	for settings, want := range map[string]string{
-		"mail_location = maildir:~/Maildir":                                                                   "/home/*/Maildir",
-		"mail_location = mbox:~/mail:INBOX=/var/mail/%u":                                                      "/home/*/mail /var/mail",
+		"mail_location = maildir:~/Maildir":                                                                   "/home/*/Maildir /root/Maildir",
+		"mail_location = mbox:~/mail:INBOX=/var/mail/%u":                                                      "/home/*/mail /var/mail /root/mail",
 		"mail_location = maildir:/srv/mail/%d/%n":                                                             "/srv/mail",
-		"mail_location = maildir:/home/%u/Maildir":                                                            "/home/*/Maildir",
+		"mail_location = maildir:/home/%u/Maildir":                                                            "/home/*/Maildir /root/Maildir",
 		"mail_home = /srv/vmail/%u\nmail_location = sdbox:~/m":                                                "/srv/vmail",
-		"mail_home = /home/%{user | username}\nmail_path = %{home}/mail\nmail_inbox_path = /var/mail/%{user}": "/home/*/mail /var/mail",
+		"mail_home = /home/%{user | username}\nmail_path = %{home}/mail\nmail_inbox_path = /var/mail/%{user}": "/home/*/mail /var/mail /root/mail",
 	} {
 		if _, got := Find("dovecot.service").State(Lines(settings)); strings.Join(got, " ") != want {
 			t.Errorf("%q: got %q", settings, got)
 		}
 	}
 	dir, more := Find("postfix@-.service").State(Lines("home_mailbox = Maildir/"))
-	if dir != "/var/spool/postfix" || !slices.Equal(more, []string{"/home/*/Maildir"}) {
+	if dir != "/var/spool/postfix" || !slices.Equal(more, []string{"/home/*/Maildir", "/root/Maildir"}) {
 		t.Errorf("Postfix has its state in %s and %q", dir, more)
 	}
 }

@@ -184,6 +184,7 @@ var examples = map[trouble.Kind]func(cluster){
 	trouble.PortTaken:    remark(status.RemarkPortTaken),
 	trouble.Stray:        remark(status.RemarkStray),
 	trouble.Container:    remark(status.RemarkContainer),
+	trouble.Escapes:      remark(status.RemarkEscapes),
 	trouble.Storage:      remark(status.RemarkStorage),
 	trouble.Timer:        remark(status.RemarkTimer),
 	trouble.VoterAddress: remark(status.RemarkVoterAddress),

@@ -3,12 +3,19 @@ package apps
 // Which apps do "regent config check", "regent init" and "regent apply" refuse on this machine?
 
 import (
+	"cmp"
+	"os"
+	"slices"
 	"strings"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/procinfo"
 	"github.com/regent/regent/manager/internal/unit"
 	"github.com/regent/regent/manager/run/osproc"
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/status"
 )
 
 // Refusals adds to those of the files what only systemd knows. It skips a unit that this machine lacks.
@@ -27,7 +34,7 @@ func escapeInUnit(a config.App) config.Escape {
 		return ""
 	}
 	outline, _ := unit.ReadOutline(a.Unit) // without an answer, it has no commands
-	e, _ := config.FindEscapeInUnit(outline.Commands, outline.Before)
+	e, _ := config.FindEscapeInUnit(outline.Commands, slices.Concat(outline.Before, outline.After))
 	return e
 }
 
@@ -60,4 +67,48 @@ func (r *Reloader) mountOfUnit(files *config.Config, a config.App) string {
 		return ""
 	}
 	return osproc.UnitMountWarning(a.Unit)
+}
+
+// remarkEscapes fails the check for each app that runs although its work can outlive it. A boot and a reload refuse none.
+func (r *Reloader) remarkEscapes(c *config.Config) {
+	for _, a := range c.Apps {
+		text := ""
+		if list := r.listOf(c, a.Name); len(list) > 1 && slices.Contains(list, r.Roster.Self) {
+			text = escapeOf(a)
+		}
+		r.remarkEscape(c, a.Name, text)
+	}
+}
+
+func (r *Reloader) remarkEscape(c *config.Config, app policy.App, text string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if c != r.Agent.Config() || r.escapes[app] == text {
+		return
+	}
+	if r.escapes == nil {
+		r.escapes = map[policy.App]string{}
+	}
+	r.escapes[app] = text
+	r.Runners.Remark(machine.Remarked{App: app, Kind: status.RemarkEscapes, Text: text})
+}
+
+// forgetEscapes withdraws the remarks about apps that a reload removes. The caller holds r.mu.
+func (r *Reloader) forgetEscapes(next *config.Config) {
+	for app := range r.escapes {
+		if _, stays := next.App(app); !stays {
+			delete(r.escapes, app)
+			r.Runners.Remark(machine.Remarked{App: app, Kind: status.RemarkEscapes})
+		}
+	}
+}
+
+func escapeOf(a config.App) string {
+	if e := cmp.Or(a.Escape(), escapeInUnit(a)); e != "" {
+		return e.Warning() + ". Instead, " + e.Hint()
+	}
+	if os.Geteuid() != 0 && config.OpensLogin(a.Command) && procinfo.Mark(0).MissesLogins() {
+		return "its command opens a login, whose work only a node with root can stop, so two instances can run. Use sudo without -i, or run the node as root"
+	}
+	return ""
 }

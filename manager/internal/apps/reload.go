@@ -69,6 +69,8 @@ type Reloader struct {
 	applies atomic.Int32  // see expectStart
 
 	notes   unitNotes
+	escapes map[policy.App]string // the remarks of remarkEscapes
+
 	watched sync.Map // policy.App → *watched
 
 	reception reception

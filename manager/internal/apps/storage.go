@@ -82,6 +82,7 @@ func (r *Reloader) watchStorage(ctx context.Context) {
 		for _, app := range r.withStorageIn(used) {
 			looks.hangs(app.Name, func() { r.remarkStorage(used, r.Runners.routine(used, app)) })
 		}
+		r.remarkEscapes(used)
 	}
 }
 
@@ -144,8 +145,10 @@ func (r *Reloader) renewStorage(old, next *config.Config) (await func(context.Co
 			r.Runners.Remark(machine.Remarked{App: app.Name, Kind: status.RemarkStorage})
 		}
 	}
+	r.forgetEscapes(next)
 	done := async.Go(func() {
 		async.Each(apps, func(_ int, app config.App) { r.remarkStorage(next, r.Runners.definition(next, app)) })
+		r.remarkEscapes(next)
 	})
 	return func(ctx context.Context) { async.ReceiveWithin(ctx, done, readFileMax) }
 }

@@ -71,9 +71,9 @@ func (c *counter) add(ctx context.Context, d Dir, top string, origin trap.Origin
 		c.content.Files++
 		c.content.Bytes += info.Size()
 		c.content.Changed = max(c.content.Changed, policy.TimeOf(info.ModTime()))
-		file := trap.File{Path: name, Mode: info.Mode(), Changed: info.ModTime()}
+		file := trap.File{Path: name, Size: info.Size(), Mode: info.Mode(), Changed: info.ModTime()}
 		text := c.contentOf(filepath.Join(top, name), info)
-		if info.Size() == 0 || !origin.Counts(file, text) {
+		if !origin.Counts(file, text) {
 			return nil
 		}
 		if text == nil {

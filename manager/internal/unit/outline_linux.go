@@ -24,6 +24,7 @@ func ReadOutline(name string) (o Outline, ok bool) {
 	o.User = systemd.Property[string](all, "User")
 	o.WorkDir = strings.TrimLeft(systemd.Property[string](all, "WorkingDirectory"), "!-") // these say that it may be missing
 	o.Before = commandsOf(all, "ExecStartPre")
+	o.After = commandsOf(all, "ExecStartPost")
 	for _, entry := range systemd.Property[[][]any](all, "EnvironmentFiles") {
 		file, _ := entry[0].(string)
 		o.EnvFiles = append(o.EnvFiles, file)

@@ -34,6 +34,7 @@ type Outline struct {
 	Names     []string // with its aliases
 	Commands  [][]string
 	Before    [][]string // ExecStartPre
+	After     [][]string // ExecStartPost
 	Env       []string
 	EnvFiles  []string // may have wildcards
 	StateDirs []string

@@ -5,6 +5,7 @@ package workload
 import (
 	"context"
 	"io/fs"
+	"maps"
 	"os"
 	osuser "os/user"
 	"path/filepath"
@@ -205,7 +206,7 @@ func (s *stateSearch) otherTrees(ctx context.Context) (all []trap.Tree) {
 		return nil
 	}
 	users, owned := s.users()
-	used := slices.Concat([]string{s.Dir, s.outline.WorkDir}, s.traces.Dirs)
+	used := slices.Concat([]string{s.Dir, s.outline.WorkDir}, s.traces.Dirs, s.dirsInArguments())
 	if len(owned) == 0 && !slices.ContainsFunc(used, s.maySearch) {
 		return nil
 	}
@@ -226,6 +227,21 @@ func (s *stateSearch) otherTrees(ctx context.Context) (all []trap.Tree) {
 		all = append(all, s.read(ctx, t, users, ofJobs))
 	}
 	return all
+}
+
+// dirsInArguments returns the directories that the app's arguments and variables name, and those of such databases.
+func (s *stateSearch) dirsInArguments() (dirs []string) {
+	words := slices.Concat(s.Command, slices.Concat(s.outline.Commands...), s.outline.Env, slices.Sorted(maps.Values(s.Env)))
+	for _, word := range words {
+		path := filepath.Clean(word[strings.LastIndex(word, "=")+1:])
+		if trap.IsDatabase(path) {
+			path = filepath.Dir(strings.TrimPrefix(path, "sqlite:"))
+		}
+		if s.maySearch(path) && storage.IsLocalDir(path) {
+			dirs = append(dirs, path)
+		}
+	}
+	return dirs
 }
 
 func (s *stateSearch) maySearch(dir string) bool {

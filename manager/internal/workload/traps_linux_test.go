@@ -47,7 +47,7 @@ func TestAnAppThatWouldStartEmptyIsFound(t *testing.T) {
 		"data of the group":    {"app: {unit: x.service, with: [db]}, db: {command: [x], nodes: [n@a, n@b], data: ~/state}", own, []string{"state/x=1"}, ""},
 		"a job's service":      {"app: {unit: x.service, with: [db], schedule: '0 3 * * *'}, db: {command: [x], nodes: [n@a, n@b], data: ~/state}", own, []string{"state/x=1"}, ""},
 		"what a job writes":    {"app: {unit: x.service, nodes: [n@a, n@b], schedule: '0 3 * * *'}", own, []string{"state/x=1"}, ""},
-		"a part in the data":   {"app: {unit: x.service, nodes: [n@a, n@b], data: ~/state/a}", own, []string{"state/a/x=1", "state/b/x=1"}, "data: [~/state/a, ~/state/b]"},
+		"a part in the data":   {"app: {unit: x.service, nodes: [n@a, n@b], data: ~/state/a}", own, []string{"state/a/x=1", "state/b/x=1"}, "its state in ~/state/b "},
 		"Mnesia's schema":      {withData, own, []string{"data/schema.DAT=w\x08store@dbj"}, "store@db"},
 		"data of another app":  {plain + ", db: {command: [x], nodes: [n@a, n@b], data: ~/state}", own, []string{"state/x=1"}, "~/state"},
 		"a known service":      {withData, redis, []string{"redis.conf=dir ~/state", "state/.keep="}, "its state in ~/state "},
@@ -81,7 +81,7 @@ func TestAnAppThatWouldStartEmptyIsFound(t *testing.T) {
 			for _, command := range c.outline.Commands {
 				outline.Commands = append(outline.Commands, []string{command[0], inTop(command[1])})
 			}
-			got := Of(Definition{App: *app, Config: files}).trapsOf(outline, "db", Traces{}).Remark()
+			got := strings.Join(Of(Definition{App: *app, Config: files}).trapsOf(outline, "db", Traces{}).Empty, "\n")
 			if !strings.Contains(got, inTop(c.want)) || c.want == "" && got != "" {
 				t.Errorf("got %q, want %q", got, c.want)
 			}

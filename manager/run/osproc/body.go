@@ -190,7 +190,10 @@ func (b unitBody) sealed() samehost.Unit {
 func (b unitBody) start(i *run.Instance, c *child, call execCall, detach func() bool) error {
 	detach()
 	context.AfterFunc(i.Ending(), func() {
-		if b.Kind == DaemonUnit && i.Killed() != nil { // systemd passes a stop on by itself
+		if i.Killed() == nil { // systemd passes a stop on by itself, but a kill may follow
+			<-i.Gone()
+		}
+		if b.Kind == DaemonUnit && i.Killed() != nil {
 			unit.HaltBound(b.Unit)
 		}
 	})

@@ -27,7 +27,7 @@ var argsOf = map[string]string{
 	"config apply": "cluster.yaml", "net allow": "NODE --on NODE", "net connect": "NODE --on NODE", "net disconnect": "NODE --on NODE",
 	"ping": "NODE", "rpc": "NODE apps", "spawn": "NODE apps", "send": "NODE/inbox hello", "remsh": "NODE",
 	"trigger": "APP", "rehearse": "APP --yes", "accept": "APP --on NODE --yes", "restart": "APP --on NODE", "drain": "NODE", "undrain": "NODE", "forget": "NODE",
-	"logs": "APP", "reload": "--on NODE", "backup": "backup.json", "restore": "backup.json",
+	"aside remove": "/srv/none", "logs": "APP", "reload": "--on NODE", "backup": "backup.json", "restore": "backup.json",
 	"cookie creds": "--role viewer --name x --dir x", "cookie revoke": "x",
 }
 

@@ -1,0 +1,81 @@
+package procinfo
+
+// When the last login of a user becomes empty, logind logs that user out. It then removes the user's semaphores, shared
+// memory and runtime directory, which a database still needs. So the node leaves an idle process in one login of each user.
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"sync"
+)
+
+// placeholder is a cat that reads from the node, and so ends with it.
+type placeholder struct {
+	pid int
+	end func()
+}
+
+var placeholders struct {
+	sync.Mutex
+	of   map[string]map[string]placeholder // by the cgroup of a followed app, and by the slice of a user
+	pids sync.Map                          // of those that have not ended
+}
+
+func allowPlaceholders(cgroup string) {
+	placeholders.Lock()
+	defer placeholders.Unlock()
+	if placeholders.of == nil {
+		placeholders.of = map[string]map[string]placeholder{}
+	}
+	if placeholders.of[cgroup] == nil {
+		placeholders.of[cgroup] = map[string]placeholder{}
+	}
+}
+
+func endPlaceholders(cgroup string) {
+	placeholders.Lock()
+	defer placeholders.Unlock()
+	for _, p := range placeholders.of[cgroup] {
+		p.end()
+	}
+	delete(placeholders.of, cgroup)
+}
+
+// keepOpen gives the login a placeholder, unless its user has one for this app. After an error, the next login tries again.
+func (l Login) keepOpen(cgroup string) {
+	placeholders.Lock()
+	defer placeholders.Unlock()
+	users, user := placeholders.of[cgroup], filepath.Dir(string(l))
+	if _, has := users[user]; has || users == nil {
+		return
+	}
+	cmd := exec.Command("cat")
+	cmd.Dir = "/"
+	input, err := cmd.StdinPipe()
+	if err == nil {
+		err = cmd.Start()
+	}
+	if err != nil {
+		return
+	}
+	p := placeholder{pid: cmd.Process.Pid, end: func() { _ = input.Close() }}
+	users[user] = p
+	placeholders.pids.Store(p.pid, true)
+	go func() {
+		_ = cmd.Wait() // a kill of the login ends it too
+		placeholders.pids.Delete(p.pid)
+		placeholders.Lock()
+		defer placeholders.Unlock()
+		delete(users, user)
+	}()
+	if os.WriteFile(string(l)+"/cgroup.procs", []byte(strconv.Itoa(p.pid)), 0) != nil {
+		p.end()
+	}
+}
+
+func isPlaceholder(pid int) bool {
+	_, is := placeholders.pids.Load(pid)
+	return is
+}

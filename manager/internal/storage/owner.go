@@ -45,6 +45,7 @@ type owner struct {
 	kept      bool                // the claim has a start that must not be undone
 	checked   bool                // no start has followed checkUnchanged
 	losses    []appdata.Loss      // those that the history has got last
+	bases     []appdata.Stamp     // as the first attempt of a start has found them: a later one finds its stamps in their place
 }
 
 // held is a directory on which the app has started.
@@ -80,6 +81,7 @@ func (o *owner) inTurn(ctx context.Context, work func(context.Context) error) er
 }
 
 func (o *owner) begin(ctx context.Context, epoch policy.Epoch, dirs []Dir) error {
+	o.bases = nil
 	for began := time.Now(); ; {
 		err := o.tryToBegin(ctx, epoch, dirs)
 		if !errors.Is(err, errStore) || time.Since(began) > answerMax/2 || !async.Sleep(ctx, retryPause) {
@@ -122,7 +124,10 @@ func (o *owner) tryToBegin(ctx context.Context, epoch policy.Epoch, dirs []Dir) 
 			return err
 		}
 	}
-	stored.Bases = appdata.BasesAfter(stored.Record, found, entries)
+	if o.bases == nil || stored.Accepted != "" {
+		o.bases = appdata.BasesAfter(stored.Record, found, entries)
+	}
+	stored.Bases = o.bases
 	stored.Record, found = appdata.AsSeen(stored.Record, found)
 	o.checked = false
 	if !restart {

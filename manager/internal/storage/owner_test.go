@@ -235,3 +235,18 @@ func TestTheNextStartOutdatesAStampWithoutARecord(t *testing.T) {
 		b.refuses("from before the last owner")
 	})
 }
+
+func TestAStartDuringAnElectionRecordsOnWhichDataItBegins(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		a, b := s.host("a@h"), s.host("b@h")
+		a.start()()
+		b.copyFrom(a)
+		b.dirs[0].Kept = true
+		elected := time.Now().Add(retryPause / 2)
+		s.loses = func(r appdata.Record) bool { return r.Dirs["/srv/db"].Node == b.Self && time.Now().Before(elected) }
+		b.start()()
+		if bases := s.stored.Bases; len(bases) != 1 || bases[0].Node != a.Self {
+			t.Errorf("the bases are %+v, so a standby takes its copy from a for data that b lacks", bases)
+		}
+	})
+}

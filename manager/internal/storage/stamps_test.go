@@ -30,6 +30,7 @@ type site struct {
 	stored  appdata.Stored
 	stale   *appdata.Stored // the answer to the next read
 	down    bool
+	loses   func(appdata.Record) bool // whether a write gets lost
 	trouble string
 	epoch   policy.Epoch
 }
@@ -68,6 +69,9 @@ func (s *site) ReadStamps(context.Context, policy.App) (appdata.Stored, error) {
 func (s *site) WriteStamps(_ context.Context, r appdata.Record, expect policy.Revision) (policy.Revision, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.loses != nil && s.loses(r) {
+		return 0, errors.New("no leader")
+	}
 	if expect != s.stored.Rev {
 		return 0, nil
 	}

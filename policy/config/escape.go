@@ -36,7 +36,7 @@ func (e Escape) Hint() string {
 	}
 	switch e {
 	case "docker", "docker-compose", "nerdctl":
-		return "describe the containers in a Compose file, and give the app the key compose, as in compose: /srv/web/compose.yaml. See docs/compose.md"
+		return "describe the containers in a Compose file, and give the app the key compose, as in compose: /srv/web/compose.yaml. Then disable whatever else starts them at boot. See docs/compose.md"
 	case "podman", "podman-compose":
 		return "use podman run --cgroups=split, or give the app the key unit with the service of a Quadlet. See docs/services.md"
 	case "systemctl", "service", "invoke-rc.d", initScript:
@@ -49,7 +49,7 @@ func (e Escape) Hint() string {
 	return EscapeHint
 }
 
-// FindEscape looks for such a program in a command, also behind wrappers and in "sh -c". It reads no script file.
+// FindEscape looks for such a program in a command, also behind wrappers and in "sh -c". For a script file, see FindEscapeInScript.
 // A call that starts no work, such as "docker logs", does not count. Neither do su and sudo, whose work ends with the app.
 func FindEscape(command []string) Escape { return firstEscape(callsOf(command)) }
 
@@ -116,14 +116,17 @@ func firstEscape(calls []call) Escape {
 // escapeAt spares a call that only prepares the work, as in: until docker exec db pg_isready; do sleep 1; done; exec app
 func escapeAt(calls []call, i int) Escape {
 	c := calls[i]
-	endsByItself := c.program() == "ssh" || c.hasVerb("exec") && !slices.ContainsFunc(c.args, detached.MatchString)
 	isWork := func(later call) bool {
 		return later.word == "exec" && len(later.args) > 0 && !slices.Contains([]string{"sleep", "tail", "cat"}, call{word: later.args[0]}.program())
 	}
-	if endsByItself && slices.ContainsFunc(calls[i+1:], isWork) {
+	if c.endsByItself() && slices.ContainsFunc(calls[i+1:], isWork) {
 		return ""
 	}
 	return c.escape()
+}
+
+func (c call) endsByItself() bool {
+	return c.program() == "ssh" || c.hasVerb("exec") && !slices.ContainsFunc(c.args, detached.MatchString)
 }
 
 // OpensLogin reports whether a command lets logind take its work out of the app's cgroup.

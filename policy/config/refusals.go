@@ -3,6 +3,7 @@ package config
 // This file says which apps "regent config check", "regent init" and "regent apply" refuse in a file that loads.
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -27,9 +28,9 @@ func (c *Config) WarningsAndRefusals() []Diagnostic {
 	return slices.Concat(c.Warnings, convert(refusals, func(r Refusal) Diagnostic { return r.Diagnostic }))
 }
 
-// RefuseUnit returns the refusal of an app whose unit uses this program.
-func (c *Config) RefuseUnit(a App, e Escape) Refusal {
-	message := fmt.Sprintf("app %s: %s %s", a.Name, a.Unit, e.effect())
+// RefuseEscape returns the refusal of an app whose unit or script uses this program.
+func (c *Config) RefuseEscape(a App, e Escape) Refusal {
+	message := fmt.Sprintf("app %s: %s %s", a.Name, cmp.Or(a.Unit, "its script"), e.effect())
 	return Refusal{Diagnostic: Diagnostic{Position: c.at.apps[a.Name], Message: message, Hint: e.Hint()}, App: a.Name}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/procinfo"
 	"github.com/regent/regent/manager/internal/unit"
+	"github.com/regent/regent/manager/internal/workload"
 	"github.com/regent/regent/manager/run/osproc"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
@@ -18,23 +19,31 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// Refusals adds to those of the files what only systemd knows. It skips a unit that this machine lacks.
+// Refusals adds to those of the files what only systemd and the scripts say. It skips a unit that this machine lacks.
 func Refusals(c *config.Config) []config.Refusal {
 	all := c.Refusals()
-	for i, e := range async.Map(c.Apps, escapeInUnit) {
+	for i, e := range async.Map(c.Apps, func(a config.App) config.Escape { return escapeOnMachine(c, a) }) {
 		if e != "" {
-			all = append(all, c.RefuseUnit(c.Apps[i], e))
+			all = append(all, c.RefuseEscape(c.Apps[i], e))
 		}
 	}
 	return all
 }
 
-func escapeInUnit(a config.App) config.Escape {
-	if a.Unit == "" || a.Compose != "" || a.Schedule.IsSet() {
+// escapeOnMachine leaves out what the files alone show.
+func escapeOnMachine(c *config.Config, a config.App) config.Escape {
+	if a.Compose != "" || a.Schedule.IsSet() || a.Escape() != "" {
 		return ""
 	}
-	outline, _ := unit.ReadOutline(a.Unit) // without an answer, it has no commands
+	outline := unit.Outline{Commands: [][]string{a.Command}, WorkDir: a.Dir}
+	if a.Unit != "" {
+		outline, _ = unit.ReadOutline(a.Unit) // without an answer, it has no commands
+	}
 	e, _ := config.FindEscapeInUnit(outline.Commands, slices.Concat(outline.Before, outline.After))
+	definition := workload.Definition{App: a, Config: c}
+	for _, script := range definition.Scripts(outline.WorkDir, outline.Commands...) {
+		e = cmp.Or(e, config.FindEscapeInScript(script))
+	}
 	return e
 }
 
@@ -54,17 +63,20 @@ func (r *Reloader) surveyRefusals(s *config.Survey, files *config.Config) {
 		cause, _, _ := strings.Cut(strings.TrimPrefix(refusal.Message, "app "+string(refusal.App)+": "), ". ")
 		s.Refuse(refusal.App, cause+". "+refusal.Hint)
 	}
-	for i, text := range async.Map(files.Apps, func(a config.App) string { return r.mountOfUnit(files, a) }) {
+	for i, text := range async.Map(files.Apps, func(a config.App) string { return r.refusalOfUnit(files, a) }) {
 		if text != "" {
 			s.Refuse(files.Apps[i].Name, text)
 		}
 	}
 }
 
-// mountOfUnit names a disk that the app's unit would mount on several machines, or returns "".
-func (r *Reloader) mountOfUnit(files *config.Config, a config.App) string {
+// refusalOfUnit names a disk that the app's unit would mount on several machines, or work that its stop would leave. It may return "".
+func (r *Reloader) refusalOfUnit(files *config.Config, a config.App) string {
 	if a.Compose != "" || !files.TakesUnit(r.Roster.Self, a.Unit) || len(r.listOf(files, a.Name)) < 2 {
 		return ""
+	}
+	if unit.HasLostItsWork(a.Unit) {
+		return a.Unit + " is active, but has no process and no ExecStop, so nothing would end its work, as after su. End that work, and run: systemctl stop " + a.Unit
 	}
 	return osproc.UnitMountWarning(a.Unit)
 }
@@ -74,7 +86,7 @@ func (r *Reloader) remarkEscapes(c *config.Config) {
 	for _, a := range c.Apps {
 		text := ""
 		if list := r.listOf(c, a.Name); len(list) > 1 && slices.Contains(list, r.Roster.Self) {
-			text = escapeOf(a)
+			text = escapeOf(c, a)
 		}
 		r.remarkEscape(c, a.Name, text)
 	}
@@ -103,8 +115,8 @@ func (r *Reloader) forgetEscapes(next *config.Config) {
 	}
 }
 
-func escapeOf(a config.App) string {
-	if e := cmp.Or(a.Escape(), escapeInUnit(a)); e != "" {
+func escapeOf(c *config.Config, a config.App) string {
+	if e := cmp.Or(a.Escape(), escapeOnMachine(c, a)); e != "" {
 		return e.Warning() + ". Instead, " + e.Hint()
 	}
 	if os.Geteuid() != 0 && config.OpensLogin(a.Command) && procinfo.Mark(0).MissesLogins() {

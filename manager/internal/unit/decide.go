@@ -58,6 +58,11 @@ func (st state) atRest() bool { return !st.busy && (st.active == "inactive" || s
 
 func (st state) isOneshot() bool { return st.kind == "oneshot" && st.remains }
 
+// stopsOnlyItsCgroup reports whether an active service that is no app yet has neither a main process nor a command for its stop.
+func (st state) stopsOnlyItsCgroup() bool {
+	return !st.gated && st.active == "active" && st.kind != "oneshot" && st.mainPID == 0 && len(st.stopCommands) == 0
+}
+
 // runsIn reports whether the unit's work is among these processes. systemd does not know the main process of every unit.
 func (st state) runsIn(pids []int) bool {
 	if st.isOneshot() {

@@ -220,3 +220,20 @@ func TestExitCodeOfAStandIn(t *testing.T) {
 		}
 	}
 }
+
+func TestWhichStopReachesOnlyTheCgroup(t *testing.T) {
+	if !(state{active: "active", kind: "forking"}).stopsOnlyItsCgroup() {
+		t.Error("a forking service without a main process and without ExecStop has no other stop")
+	}
+	for _, st := range []state{
+		{active: "inactive", kind: "forking"},
+		{active: "active", kind: "oneshot"},
+		{active: "active", kind: "forking", mainPID: 7},
+		{active: "active", kind: "forking", gated: true},
+		{active: "active", kind: "forking", stopCommands: [][]string{{"stop"}}},
+	} {
+		if st.stopsOnlyItsCgroup() {
+			t.Errorf("%+v would be refused", st)
+		}
+	}
+}

@@ -41,6 +41,17 @@ func (st state) unmarkedLogins() []procinfo.Login {
 	return procinfo.LoginsOf(all)
 }
 
+// HasLostItsWork reports whether a unit that is no app yet has left its work to processes that neither systemd nor regent can find.
+func HasLostItsWork(name string) bool {
+	ctx, cancel := context.WithTimeout(context.Background(), systemd.AnswerMax)
+	defer cancel()
+	st, err := stateOf(ctx, name)
+	if err != nil || !st.stopsOnlyItsCgroup() {
+		return false
+	}
+	return !strings.HasSuffix(st.cgroup, ".service") || samehost.Cgroup(st.cgroup).Empty()
+}
+
 // endLogins ends the work that systemd's stop has missed. It gets SIGTERM, and is killed after the limit.
 func endLogins(ctx context.Context, logins []procinfo.Login, limit time.Duration) {
 	for _, l := range logins {

@@ -41,6 +41,8 @@ func IsOneshot(string, time.Duration) bool { return false }
 
 func StartTime(context.Context, string) (time.Duration, bool) { return 0, false }
 
+func HasLostItsWork(string) bool { return false }
+
 func MayRun(string) bool { return false }
 
 func Describe(string) (etc.Service, bool) { return etc.Service{}, false }

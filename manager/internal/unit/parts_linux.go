@@ -116,7 +116,9 @@ func Program(name string) string {
 	var p parts
 	_ = withService(context.Background(), name, systemd.AnswerMax, func(s service) error {
 		all, err := s.settings()
-		p = partsOf(all)
+		if !slices.Contains(systemd.Property[[]string](all, "DropInPaths"), emptyStartOf(name)) { // that replaces ExecStart for a stop
+			p = partsOf(all)
+		}
 		return err
 	})
 	return p.mainProgram()

@@ -206,7 +206,7 @@ func (s *stateSearch) otherTrees(ctx context.Context) (all []trap.Tree) {
 		return nil
 	}
 	users, owned := s.users()
-	used := slices.Concat([]string{s.Dir, s.outline.WorkDir}, s.traces.Dirs, s.dirsInArguments())
+	used := slices.Concat([]string{s.Dir, s.outline.WorkDir}, s.traces.Dirs, s.dirsInArguments(), s.dirsOfScripts())
 	if len(owned) == 0 && !slices.ContainsFunc(used, s.maySearch) {
 		return nil
 	}
@@ -242,6 +242,18 @@ func (s *stateSearch) dirsInArguments() (dirs []string) {
 		}
 	}
 	return dirs
+}
+
+// dirsOfScripts returns where the app's scripts write. A command of root may also have a directory with the app's name.
+func (s *stateSearch) dirsOfScripts() (dirs []string) {
+	scripts := slices.Concat(s.Scripts(s.Dir, s.Command), s.Scripts(s.outline.WorkDir, s.outline.Commands...))
+	for _, script := range slices.Concat(scripts, s.Command, slices.Concat(s.outline.Commands...)) { // an argument may be a script
+		dirs = append(dirs, config.DirsWrittenBy(script)...)
+	}
+	if len(s.Command) > 0 {
+		dirs = append(dirs, filepath.Join("/var/lib", string(s.Name)))
+	}
+	return slices.DeleteFunc(dirs, func(dir string) bool { return !s.maySearch(dir) || !storage.IsLocalDir(dir) })
 }
 
 func (s *stateSearch) maySearch(dir string) bool {

@@ -8,6 +8,9 @@ func (Mark) Release() {}
 // Set does nothing.
 func (Mark) Set() {}
 
+// MissesLogins is false, because only logind moves processes.
+func (Mark) MissesLogins() bool { return false }
+
 // ReleaseMarksBelow does nothing.
 func ReleaseMarksBelow(string) {}
 

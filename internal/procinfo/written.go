@@ -20,11 +20,20 @@ func (m Mount) IsRemote() bool {
 	return slices.Contains(remoteTypes, kind)
 }
 
+// sharedByFUSE has the drivers of FUSE whose files are known to be on other machines.
+var sharedByFUSE = []string{"sshfs", "glusterfs", "ceph-fuse", "rclone", "s3fs", "gcsfuse", "juicefs", "mfs", "moosefs", "seaweedfs"}
+
+// IsShared is IsRemote for the question whether files would stay behind. There, the safe guess about FUSE is the opposite.
+func (m Mount) IsShared() bool {
+	driver, isFUSE := strings.CutPrefix(m.Type, "fuse.")
+	return m.IsRemote() && (!isFUSE || slices.Contains(sharedByFUSE, driver))
+}
+
 // fleetingTypes has the file systems whose files end with the boot, or that only lead to others.
 var fleetingTypes = []string{"tmpfs", "ramfs", "devtmpfs", "devpts", "hugetlbfs", "mqueue", "proc", "sysfs", "cgroup", "cgroup2", "autofs"}
 
 // IsLocalDisk reports whether the files outlast a boot, and only this machine has them.
-func (m Mount) IsLocalDisk() bool { return !m.IsRemote() && !slices.Contains(fleetingTypes, m.Type) }
+func (m Mount) IsLocalDisk() bool { return !m.IsShared() && !slices.Contains(fleetingTypes, m.Type) }
 
 // MountAt returns the mount that has a path without links. It is empty if the table has none.
 func MountAt(table []Mount, file string) (found Mount) {
@@ -144,14 +153,13 @@ func mappedForWriting(maps string, on []Mount) string {
 	return ""
 }
 
-// Outputs returns the files to which the standard output and the standard error of a process lead.
-func Outputs(pid int) (files []string) {
-	for _, fd := range []string{"fd/1", "fd/2"} {
-		if target, _ := os.Readlink(procFile(pid, fd)); path.IsAbs(target) && !strings.HasPrefix(target, "/dev/") {
-			files = append(files, target)
-		}
+// ErrorFile returns the file to which the standard error of a process leads, or "".
+func ErrorFile(pid int) string {
+	target, _ := os.Readlink(procFile(pid, "fd/2"))
+	if !path.IsAbs(target) || strings.HasPrefix(target, "/dev/") {
+		return ""
 	}
-	return files
+	return target
 }
 
 // WorkDir returns the working directory of a process, or "". One inside a container is not the machine's.

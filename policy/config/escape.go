@@ -82,13 +82,27 @@ func FindEscapeInUnit(main, helpers [][]string) (e Escape, barsStart bool) {
 	return e, barsStart
 }
 
-var detached = regexp.MustCompile(`^(-[a-z]*d[a-z]*|--detach|--wait)$`)
+var detached = regexp.MustCompile(`^(-[itP]*d[itP]*|--detach|--wait)$`)
+
+// detaches stops at the command for the container, which has options of its own. That is the first word that follows the image.
+func (c call) detaches() bool {
+	verb := slices.IndexFunc(c.args, func(arg string) bool { return arg == "run" || arg == "exec" })
+	for i, arg := range c.args {
+		if detached.MatchString(arg) {
+			return true
+		}
+		if verb >= 0 && i > verb && !strings.HasPrefix(arg, "-") && !strings.HasPrefix(c.args[i-1], "-") {
+			return false
+		}
+	}
+	return false
+}
 
 func (c call) leavesContainer() bool {
 	if !slices.Contains([]string{"docker", "docker-compose", "nerdctl", "podman", "podman-compose"}, c.program()) {
 		return false
 	}
-	return c.hasVerb("start") || c.hasVerb("run", "up") && slices.ContainsFunc(c.args, detached.MatchString)
+	return c.hasVerb("start") || c.hasVerb("run", "up") && c.detaches()
 }
 
 var rarePrograms = regexp.MustCompile(`^(` + rareWrappers + `|run0|autossh|invoke-rc\.d|pm2|ctr|lxc|incus|lxc-(attach|execute)|pct|qm|VBoxManage|vboxmanage)$`)
@@ -126,7 +140,7 @@ func escapeAt(calls []call, i int) Escape {
 }
 
 func (c call) endsByItself() bool {
-	return c.program() == "ssh" || c.hasVerb("exec") && !slices.ContainsFunc(c.args, detached.MatchString)
+	return c.program() == "ssh" || c.hasVerb("exec") && !c.detaches()
 }
 
 // OpensLogin reports whether a command lets logind take its work out of the app's cgroup.

@@ -16,18 +16,35 @@ func ProgramsIn(command []string) []string {
 	return convert(callsOf(command), func(c call) string { return c.word })
 }
 
-// aroundWork matches what may follow the work in a script.
-var aroundWork = regexp.MustCompile(`^(fi|done|esac|do|then|else|\}|echo|printf|logger|exit|wait|sleep|tail|exec|true|:|infinity)$`)
+var (
+	// aroundWork matches what may follow the work in a script, or wait for it.
+	aroundWork = regexp.MustCompile(`^(if|then|elif|else|fi|while|until|for|do|done|case|esac|[{}\[!:]|main|set|cd|export|` +
+		`echo|printf|logger|exit|trap|kill|rm|wait|sleep|tail|journalctl|exec|true)$`)
+	// besideWork matches a substitution, the rest of a pipe, a redirection that looks like the end of a command, and a label of "case".
+	besideWork = regexp.MustCompile(`(?m)\$\([^()]*\)|\s\|\s[^;&\n]*|\s&>+\s*\S+|(^\s*|;;\s*|\sin\s+)[\w*|"'-]+\)`)
+	loopEnd    = regexp.MustCompile(`\bdone\b`)
+)
 
 // FindEscapeInScript is more careful than FindEscape, because a script often prepares its work with such a program.
 // A call counts if it leaves a container running, or if it is the script's last work.
 func FindEscapeInScript(text string) Escape {
-	calls := callsInScript(withoutHereDocuments(text))
-	isWork := func(c call) bool { return !aroundWork.MatchString(c.program()) }
+	text = withoutHereDocuments(text)
+	for _, c := range callsInScript(text) {
+		if c.escape() != "" && c.leavesContainer() {
+			return c.escape()
+		}
+	}
+	calls := callsInScript(besideWork.ReplaceAllString(text, "$1 "))
 	for i, c := range calls {
+		isWork := func(other call) bool {
+			return other.program() != c.program() && !aroundWork.MatchString(other.program())
+		}
 		isLast := !slices.ContainsFunc(calls[i+1:], isWork)
-		isExecuted := i > 0 && calls[i-1].word == "exec" && len(calls[i-1].args) > 0
-		if e := c.escape(); e != "" && (isExecuted || isLast && !c.endsByItself() || c.leavesContainer()) {
+		if c.endsByItself() { // it may only report or poll
+			isLast = !slices.ContainsFunc(calls, isWork) && !loopEnd.MatchString(text)
+		}
+		isExecuted := i > 0 && calls[i-1].word == "exec" && slices.Contains(calls[i-1].args, c.word)
+		if e := c.escape(); e != "" && (isExecuted || isLast) {
 			return e
 		}
 	}
@@ -56,11 +73,13 @@ func withoutHereDocuments(script string) string {
 
 var (
 	assignment = regexp.MustCompile(`(?:^|[\s;])(\w+)=["']?([\w.@/${}-]+)`)
-	outputFile = regexp.MustCompile(`(?m)^[^#\n]*[^\d&>#\n]>>?\s*["']?([\w.@/${}-]+)["']?(\s*2>)?`)
+	comment    = regexp.MustCompile(`(?m)(^|\s)#.*`)
+	outputFile = regexp.MustCompile(`[^\d&>]>>?\s*["']?([\w.@/${}-]+)["']?(\s*2>&1)?`)
 )
 
 // DirsWrittenBy returns the directories of the files to which a script sends some output. A file that also gets the errors is a log.
 func DirsWrittenBy(script string) (dirs []string) {
+	script = comment.ReplaceAllString(script, "")
 	values := map[string]string{}
 	expand := func(word string) string {
 		return os.Expand(word, func(name string) string { return cmp.Or(values[name], "?") })

@@ -15,7 +15,7 @@ import (
 
 // The unit and the project note their starts in /srv/web/notes/APP.starts, and exit with the status in APP.code.
 const (
-	alwaysApps = `{unit: brief.service, floating_ip: 10.0.0.9/24, data: /srv/files, copy_every: 5s}
+	alwaysApps = `{unit: brief.service, floating_ip: 10.0.0.9/24, data: /srv/files, disposable: /srv/web/notes, copy_every: 5s}
   shop: {compose: /srv/web/compose.yaml, disposable: [/srv/web/notes], nodes: all}
   job: {command: [sh, /srv/job], schedule: '0 0 29 2 *', nodes: all}
 defaults: {restart: always, nats: false}`

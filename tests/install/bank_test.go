@@ -25,7 +25,7 @@ import (
 
 const (
 	bankProgram = "/usr/bin/python3 /usr/local/bin/bank.py"
-	bankNotes   = "/var/bank/"
+	bankNotes   = "/var/log/bank/"
 )
 
 // bank is an app or a group with a database, to which testdata/bank.py commits.
@@ -110,10 +110,10 @@ func composeBank(t *testing.T) bank {
     cap_drop: [ALL]
     network_mode: none
     command: [/usr/bin/python3, /usr/local/bin/bank.py, run, wal, wal]
-    volumes: ["/usr:/usr:ro", "/var/bank:/var/bank", "/srv/wal:/srv/wal"]`
+    volumes: ["/usr:/usr:ro", "/var/log/bank:/var/log/bank", "/srv/wal:/srv/wal"]`
 	return bank{
 		kind:    "wal",
-		apps:    []bankApp{{"wal", "compose: /srv/web/compose.yaml, data: /srv/wal, disposable: [/var/bank], " + onAllNodes, "/srv/wal"}},
+		apps:    []bankApp{{"wal", "compose: /srv/web/compose.yaml, data: /srv/wal, " + onAllNodes, "/srv/wal"}},
 		prepare: withDocker(t, project) + "mkdir python; ln -s usr/lib usr/lib64 python; tar -C python -c . | docker import - python",
 	}
 }

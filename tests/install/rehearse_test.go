@@ -185,7 +185,10 @@ func TestRehearsalOfAComposeProject(t *testing.T) {
 	for _, m := range c.all {
 		m.asRoot(t, "sed -i 's/, disposable:.*/}/' /etc/regent/cluster.yaml")
 	}
-	c.a.run(t, "sudo regent apply --yes")
+	c.a.fails(t, "sudo regent apply --yes", "db:/data")
+	for _, m := range c.all { // a reload takes the file anyway
+		m.asRoot(t, "systemctl reload regent")
+	}
 	c.a.awaits(t, checkSays, "db:/data")
 	c.serves(t)
 	before = c.a.run(t, containers)

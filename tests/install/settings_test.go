@@ -68,7 +68,7 @@ func TestSettingsOfDebianServices(t *testing.T) {
 	t.Parallel()
 	others := []string{"postgresql@15-main", "mariadb", "redis-server", "postfix@-", "smbd"}
 	// No state moves here, because only the settings matter.
-	const state = "[/var/lib/postgresql, /var/lib/mysql, /var/lib/redis]"
+	const state = "[/var/lib/postgresql, /var/lib/mysql, /var/lib/redis, /var/spool/postfix, /var/lib/samba]"
 	apps := []string{"{unit: nginx.service}"}
 	for i, unit := range others {
 		apps = append(apps, fmt.Sprintf("app%d: {unit: %s.service, disposable: %s, nodes: all, nats: false}", i, unit, state))

@@ -78,6 +78,11 @@ var systemDir = regexp.MustCompile(`^/(s?bin|boot|etc|home|lib(64)?|media|mnt|op
 // IsSystemDir reports whether a directory has the files of many programs.
 func IsSystemDir(dir string) bool { return systemDir.MatchString(dir) }
 
+var installedDir = regexp.MustCompile(`^/(etc|usr/(local/)?(etc|lib|share))/`)
+
+// IsInstalledDir reports whether people and packages usually change a directory, as with settings and certificates.
+func IsInstalledDir(dir string) bool { return installedDir.MatchString(dir) }
+
 // OwnedBelow returns the directories in which a service's user usually has its own.
 func OwnedBelow() []string {
 	return []string{"/var/lib", "/var/spool", "/var/local", "/var/opt", "/var/www", "/var", "/srv", "/opt", "/mnt", "/data", "/usr/local/var", "/"}

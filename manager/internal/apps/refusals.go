@@ -4,6 +4,7 @@ package apps
 
 import (
 	"cmp"
+	"context"
 	"os"
 	"slices"
 	"strings"
@@ -40,8 +41,12 @@ func escapeOnMachine(c *config.Config, a config.App) config.Escape {
 		outline, _ = unit.ReadOutline(a.Unit) // without an answer, it has no commands
 	}
 	e, _ := config.FindEscapeInUnit(outline.Commands, slices.Concat(outline.Before, outline.After))
-	definition := workload.Definition{App: a, Config: c}
-	for _, script := range definition.Scripts(outline.WorkDir, outline.Commands...) {
+	var scripts []string
+	read := async.Go(func() { scripts = workload.Definition{App: a, Config: c}.Scripts(outline.WorkDir, outline.Commands...) })
+	if !async.ReceiveWithin(context.Background(), read, readFileMax) { // the disk hangs, so the app can't start here
+		return e
+	}
+	for _, script := range scripts {
 		e = cmp.Or(e, config.FindEscapeInScript(script))
 	}
 	return e
@@ -81,15 +86,13 @@ func (r *Reloader) refusalOfUnit(files *config.Config, a config.App) string {
 	return osproc.UnitMountWarning(a.Unit)
 }
 
-// remarkEscapes fails the check for each app that runs although its work can outlive it. A boot and a reload refuse none.
-func (r *Reloader) remarkEscapes(c *config.Config) {
-	for _, a := range c.Apps {
-		text := ""
-		if list := r.listOf(c, a.Name); len(list) > 1 && slices.Contains(list, r.Roster.Self) {
-			text = escapeOf(c, a)
-		}
-		r.remarkEscape(c, a.Name, text)
+// lookForEscape fails the check if the app runs although its work can outlive it. A boot and a reload refuse none. It may hang.
+func (r *Reloader) lookForEscape(c *config.Config, a config.App) {
+	text := ""
+	if list := r.listOf(c, a.Name); len(list) > 1 && slices.Contains(list, r.Roster.Self) {
+		text = escapeOf(c, a)
 	}
+	r.remarkEscape(c, a.Name, text)
 }
 
 func (r *Reloader) remarkEscape(c *config.Config, app policy.App, text string) {

@@ -80,9 +80,11 @@ func (r *Reloader) watchStorage(ctx context.Context) {
 	for pause := time.Nanosecond; bus.SleepToBeat(ctx, pause); pause = storageEvery {
 		used := r.Agent.Config()
 		for _, app := range r.withStorageIn(used) {
-			looks.hangs(app.Name, func() { r.remarkStorage(used, r.Runners.routine(used, app)) })
+			looks.hangs(app.Name, func() {
+				r.remarkStorage(used, r.Runners.routine(used, app))
+				r.lookForEscape(used, app)
+			})
 		}
-		r.remarkEscapes(used)
 	}
 }
 
@@ -148,7 +150,7 @@ func (r *Reloader) renewStorage(old, next *config.Config) (await func(context.Co
 	r.forgetEscapes(next)
 	done := async.Go(func() {
 		async.Each(apps, func(_ int, app config.App) { r.remarkStorage(next, r.Runners.definition(next, app)) })
-		r.remarkEscapes(next)
+		async.Each(next.Apps, func(_ int, app config.App) { r.lookForEscape(next, app) })
 	})
 	return func(ctx context.Context) { async.ReceiveWithin(ctx, done, readFileMax) }
 }

@@ -204,7 +204,7 @@ func (s store) keepsData(at place) bool {
 	if _, inContainer, isAnonymous := strings.Cut(string(s.name), ":/"); isAnonymous && s.name.IsVolume() {
 		isScratch = trap.IsScratch("/" + inContainer)
 	}
-	isShared := at.shared || procinfo.Mount{Type: s.Options["type"]}.IsRemote()
+	isShared := at.shared || procinfo.Mount{Type: s.Options["type"]}.IsShared()
 	if !s.writable || s.kind() == inMemory || at.file || isShared {
 		return false
 	}

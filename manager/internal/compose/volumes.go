@@ -95,7 +95,7 @@ func (p App) CheckVolumes(names []config.Storage, hurry bool) (dirs []string, re
 func lookAt(path string) place {
 	info, err := os.Stat(path)
 	at := place{real: disk.WithoutLinks(path), missing: errors.Is(err, fs.ErrNotExist), file: err == nil && !info.IsDir()}
-	at.shared = procinfo.MountAt(procinfo.Mounts(procinfo.Self), at.real).IsRemote()
+	at.shared = procinfo.MountAt(procinfo.Mounts(procinfo.Self), at.real).IsShared()
 	return at
 }
 

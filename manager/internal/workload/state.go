@@ -31,7 +31,7 @@ type Traces struct {
 	Processes []int
 	Users     []int    // of its processes, also of those that have ended
 	Dirs      []string // where its processes have worked
-	Outputs   []string // the files that have got their output
+	Outputs   []string // the files that have got their errors, and so are logs
 	Found     []string // where earlier looks have found state
 
 	links []string // the symbolic links in its data
@@ -54,8 +54,8 @@ func (t Traces) WithProcesses(pids []int) Traces {
 		if i >= workDirsMax || len(t.Dirs) >= processesMax {
 			continue
 		}
-		for _, file := range procinfo.Outputs(pid) {
-			if i == 0 && !slices.Contains(t.Outputs, file) { // a script may send the output of a later process to its state
+		if i == 0 { // a script may send the output of a later process to its state
+			if file := procinfo.ErrorFile(pid); file != "" && !slices.Contains(t.Outputs, file) {
 				t.Outputs = append(t.Outputs, file)
 			}
 		}
@@ -236,6 +236,8 @@ func (s *stateSearch) dirsInArguments() (dirs []string) {
 		path := filepath.Clean(word[strings.LastIndex(word, "=")+1:])
 		if trap.IsDatabase(path) {
 			path = filepath.Dir(strings.TrimPrefix(path, "sqlite:"))
+		} else if trap.IsInstalledDir(path) {
+			continue
 		}
 		if s.maySearch(path) && storage.IsLocalDir(path) {
 			dirs = append(dirs, path)
@@ -253,7 +255,9 @@ func (s *stateSearch) dirsOfScripts() (dirs []string) {
 	if len(s.Command) > 0 {
 		dirs = append(dirs, filepath.Join("/var/lib", string(s.Name)))
 	}
-	return slices.DeleteFunc(dirs, func(dir string) bool { return !s.maySearch(dir) || !storage.IsLocalDir(dir) })
+	return slices.DeleteFunc(dirs, func(dir string) bool {
+		return trap.IsInstalledDir(dir) || !s.maySearch(dir) || !storage.IsLocalDir(dir)
+	})
 }
 
 func (s *stateSearch) maySearch(dir string) bool {

@@ -1,8 +1,8 @@
 # Usage: bank.py run|audit KIND NAME
 # A bank in one of several databases. Its commits have the numbers 1, 2, 3 and so on.
 # "audit" prints the number of the last commit, and fails if the data is damaged or breaks the invariant.
-# "run" audits, and then commits: ten times a second, or without a rest while /var/bank/NAME.heavy exists.
-# It notes the number and the time of each acknowledged commit in /var/bank/NAME.
+# "run" audits, and then commits: ten times a second, or without a rest while /var/log/bank/NAME.heavy exists.
+# It notes the number and the time of each acknowledged commit in /var/log/bank/NAME.
 import os
 import pwd
 import random
@@ -246,7 +246,7 @@ def connect(kind, name):
 
 
 def run(kind, name):
-    notes = open("/var/bank/" + name, "a", buffering=1)
+    notes = open("/var/log/bank/" + name, "a", buffering=1)
     bank = connect(kind, name)
     bank.create()
     n = bank.audit()
@@ -254,7 +254,7 @@ def run(kind, name):
         n += 1
         bank.commit(n)
         notes.write(f"{n} {time.time_ns()}\n")
-        if not os.path.exists(f"/var/bank/{name}.heavy"):
+        if not os.path.exists(f"/var/log/bank/{name}.heavy"):
             time.sleep(0.1)
 
 

@@ -32,7 +32,7 @@ var (
 // Login is the directory of the cgroup of a login.
 type Login string
 
-// Processes returns the processes of the login, without this node's placeholder.
+// Processes returns the processes of the login, without a placeholder.
 func (l Login) Processes() []int {
 	return slices.DeleteFunc(PIDsIn(string(l)+"/cgroup.procs"), isPlaceholder)
 }

@@ -8,7 +8,9 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"sync"
+	"syscall"
 )
 
 // placeholder is a cat that reads from the node, and so ends with it.
@@ -16,6 +18,9 @@ type placeholder struct {
 	pid int
 	end func()
 }
+
+// placeholderCommand is unusual, so that the warden and the stand-ins recognize it too.
+var placeholderCommand = []string{"cat", "-u", "-u", "--", "-"}
 
 var placeholders struct {
 	sync.Mutex
@@ -51,8 +56,9 @@ func (l Login) keepOpen(cgroup string) {
 	if _, has := users[user]; has || users == nil {
 		return
 	}
-	cmd := exec.Command("cat")
+	cmd := exec.Command(placeholderCommand[0], placeholderCommand[1:]...)
 	cmd.Dir = "/"
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // whoever kills the process groups of a login must not hit the node
 	input, err := cmd.StdinPipe()
 	if err == nil {
 		err = cmd.Start()
@@ -76,6 +82,8 @@ func (l Login) keepOpen(cgroup string) {
 }
 
 func isPlaceholder(pid int) bool {
-	_, is := placeholders.pids.Load(pid)
-	return is
+	if _, is := placeholders.pids.Load(pid); is { // a new process gets its arguments a moment after its start
+		return true
+	}
+	return read(procFile(pid, "cmdline")) == strings.Join(placeholderCommand, "\x00")+"\x00"
 }

@@ -155,7 +155,7 @@ func TestComposeOnADiskAndRefusals(t *testing.T) {
 	disk := m.attach(t, newImage(t, "mkfs.ext4"), "one")
 	m.asRoot(t, withDocker(t, strings.Replace(twoServices, "stop_signal: SIGUSR1", "stop_signal: SIGWINCH, stop_grace_period: 1s", 1))+
 		"mkdir /srv/disk; mount /dev/disk/by-id/one /srv/disk; cp /srv/web/compose.yaml /srv/disk/stack.yml; umount /srv/disk\n"+
-		"sed -i 's/regent@alone/&, regent@other/' /etc/regent/cluster.yaml; systemctl start regent") // only an app that can move leaves data behind
+		"sed -i 's/regent@alone/&, regent@other/; s/^{/{servers: [regent@alone], /' /etc/regent/cluster.yaml; systemctl start regent") // only an app that can move leaves data behind
 	m.awaits(t, property("StatusText"), "runs no app")
 	m.run(t, "sudo regent start web")
 	m.awaits(t, "cat /srv/disk/notes/front", "1")

@@ -96,7 +96,8 @@ func WrittenFiles(pid int, tables *MountTables, seen map[string]bool) (all []Wri
 	descriptors, _ := Descriptors(pid)
 	for _, fd := range descriptors {
 		target, _ := os.Readlink(procFile(pid, "fd/"+strconv.Itoa(fd)))
-		if !path.IsAbs(target) || strings.HasPrefix(target, "/dev/") || strings.HasSuffix(target, " (deleted)") || seen[target] {
+		isDevice := strings.HasPrefix(target, "/dev/") && !strings.HasPrefix(target, "/dev/shm/")
+		if !path.IsAbs(target) || isDevice || strings.HasSuffix(target, " (deleted)") || seen[target] {
 			continue
 		}
 		var flags, mountID int

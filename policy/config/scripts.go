@@ -4,7 +4,6 @@ package config
 
 import (
 	"cmp"
-	"os"
 	"path"
 	"regexp"
 	"slices"
@@ -72,9 +71,10 @@ func withoutHereDocuments(script string) string {
 }
 
 var (
-	assignment = regexp.MustCompile(`(?:^|[\s;])(\w+)=["']?([\w.@/${}-]+)`)
-	comment    = regexp.MustCompile(`(?m)(^|\s)#.*`)
-	outputFile = regexp.MustCompile(`[^\d&>]>>?\s*["']?([\w.@/${}-]+)["']?(\s*2>&1)?`)
+	assignment  = regexp.MustCompile(`(?:^|[\s;])(\w+)=["']?([\w.@/${}-]+)`)
+	variableUse = regexp.MustCompile(`\$(\w+|\{\w+\})`)
+	comment     = regexp.MustCompile(`(?m)(^|\s)#.*`)
+	outputFile  = regexp.MustCompile(`[^\d&>]>>?\s*["']?([\w.@/${}-]+)["']?(\s*2>&1)?`)
 )
 
 // DirsWrittenBy returns the directories of the files to which a script sends some output. A file that also gets the errors is a log.
@@ -82,7 +82,7 @@ func DirsWrittenBy(script string) (dirs []string) {
 	script = comment.ReplaceAllString(script, "")
 	values := map[string]string{}
 	expand := func(word string) string {
-		return os.Expand(word, func(name string) string { return cmp.Or(values[name], "?") })
+		return variableUse.ReplaceAllStringFunc(word, func(use string) string { return cmp.Or(values[strings.Trim(use, "${}")], "?") })
 	}
 	for _, found := range assignment.FindAllStringSubmatch(script, -1) {
 		values[found[1]] = expand(found[2])

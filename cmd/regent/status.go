@@ -177,16 +177,17 @@ func (t *target) checkStatus(names []string, only bool) error {
 		} else {
 			verdict = d.CheckNames(mustRun)
 		}
-		text := checkText(verdict.Troubles)
+		var text strings.Builder
+		text.WriteString(checkText(verdict.Troubles))
 		if !wantsJSON(t.command) { // scripts pass the JSON on to other readers
 			for _, line := range c.excerptsOfTroubles(ctx, d, verdict.Troubles).Lines() {
-				text += line + "\n"
+				text.WriteString(line + "\n")
 			}
 		}
 		return printResult(t.command, struct {
 			*status.Document
 			Check status.Verdict `json:"check"`
-		}{d, verdict}, text)
+		}{d, verdict}, text.String())
 	})
 	switch {
 	case err != nil || verdict.Level == status.AllWell:

@@ -227,7 +227,7 @@ var (
 // runsRemotely reports whether ssh with these arguments starts a program on the other machine. Without a command, that is a
 // shell that reads its input, unless the call is a tunnel.
 func runsRemotely(args []string, valueFlags string) bool {
-	var flags string
+	var flags strings.Builder
 	var operands int // the host, and the first word of the command
 	for i := 0; i < len(args) && operands < 2; i++ {
 		if target := redirection.FindStringSubmatch(args[i]); target != nil {
@@ -252,10 +252,10 @@ func runsRemotely(args []string, valueFlags string) bool {
 				return false
 			}
 		}
-		flags += letters
+		flags.WriteString(letters)
 	}
-	if strings.ContainsAny(flags, "NWOG") { // each of them opens no session
+	if strings.ContainsAny(flags.String(), "NWOG") { // each of them opens no session
 		return false
 	}
-	return operands > 1 || operands == 1 && !strings.ContainsAny(flags, "LRDw")
+	return operands > 1 || operands == 1 && !strings.ContainsAny(flags.String(), "LRDw")
 }

@@ -104,7 +104,7 @@ func launch(dir string, c osproc.Command) (*app, error) {
 	case <-a.Started():
 		return a, nil
 	case <-a.Done():
-		return nil, errors.New(a.Result().Text())
+		return nil, errors.New(a.Result().Reason)
 	}
 }
 

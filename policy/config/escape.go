@@ -25,7 +25,7 @@ func (e Escape) KeepsGuests() bool { return guestKeepers.MatchString(string(e)) 
 var guestKeepers = regexp.MustCompile(`^(dockerd(-rootless\.sh)?|containerd|crio|cri-dockerd|kubelet|k[03]s|rke2|libvirtd|virt(qemu|lxc|xen)d|lxd|incusd)$`)
 
 // EscapeHint says what to do instead, if no key fits the program better.
-const EscapeHint = "run the program itself, in the foreground. For a container, use the key compose, or podman run --cgroups=split: see docs/services.md"
+const EscapeHint = "run the program itself, or use podman run --cgroups=split. A node also has the keys unit and user: see docs/services.md"
 
 const initScript Escape = "/etc/init.d"
 

@@ -55,10 +55,10 @@ func TestWhatTheStatusSaysAboutCopies(t *testing.T) {
 		{"another file", func(_ *App, b *Candidate) { b.Copy = appdata.CopyReport{} }, trouble.CopyKeyMissing, "b@h lacks the key"},
 		{"a boot", func(_ *App, b *Candidate) { *b = Candidate{Node: b.Node, Standing: StandingSyncing} }, "", "c@h is 10s old"},
 		{"two directories aside", func(_ *App, b *Candidate) {
-			b.Copy = b.Copy.WithAside([]appdata.Aside{{Path: "/etc/x", Bytes: 1e6}, {Path: "/var/x", Bytes: 2e6}})
+			b.Copy = b.Copy.WithAsides([]appdata.Aside{{Path: "/etc/x", Bytes: 1e6}, {Path: "/var/x", Bytes: 2e6}})
 		}, trouble.SetAside, "lacks (3.0 MB)"},
 		{"no room beside them", func(_ *App, b *Candidate) {
-			b.Copy = b.Copy.WithAside([]appdata.Aside{{Path: "/var/x", Bytes: 2e9, RoomIsShort: true}, {Path: "/etc/x"}})
+			b.Copy = b.Copy.WithAsides([]appdata.Aside{{Path: "/var/x", Bytes: 2e9, RoomIsShort: true}, {Path: "/etc/x"}})
 		}, trouble.AsideCrowds, "(2.0 GB), and the room on their disk is short"},
 		{"files aside, and no key", func(web *App, b *Candidate) {
 			web.Candidates[0].Copy.Every, web.Candidates[2].Copy.Every = 0, 0

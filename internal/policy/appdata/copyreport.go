@@ -42,14 +42,19 @@ type CopyReport struct {
 	AsideCrowds bool  `json:"aside_crowds,omitempty"` // the room on the disk of one of them is short
 }
 
-// WithAside sums up the directories with files that were set aside.
-func (r CopyReport) WithAside(all []Aside) CopyReport {
+// WithAsides sums up the directories with files that were set aside.
+func (r CopyReport) WithAsides(all []Aside) CopyReport {
 	var paths []string
 	for _, a := range all {
 		paths = append(paths, a.Path)
 		r.AsideBytes += a.Bytes
 		r.AsideCrowds = r.AsideCrowds || a.RoomIsShort
 	}
+	return r.WithAside(paths)
+}
+
+// WithAside names such directories. A first set-up leaves one for each directory of the data.
+func (r CopyReport) WithAside(paths []string) CopyReport {
 	if len(paths) == 0 {
 		return r
 	}

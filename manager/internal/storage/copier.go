@@ -204,7 +204,7 @@ func (c *Copier) Look(ctx context.Context, copied appdata.CopyReport, judge func
 			r.Copy.Failure, r.Copy.Error = appdata.NoRsync, err.Error()
 		}
 	}
-	r.Copy = r.Copy.WithAside(c.node.asidesOf(c.app))
+	r.Copy = r.Copy.WithAsides(c.node.asidesOf(c.app))
 	c.lastLook.Store(&r)
 	return r
 }

@@ -65,7 +65,10 @@ func nodesIn(schema []byte) (names []string) {
 			}
 		}
 	}
-	return names
+	all := slices.Compact(slices.Sorted(slices.Values(names)))
+	return slices.DeleteFunc(names, func(name string) bool { // a table may be named after its node, as in tracked_on_node_rabbit@a
+		return slices.ContainsFunc(all, func(node string) bool { return node != name && strings.HasSuffix(name, node) })
+	})
 }
 
 // dirOfHost returns a directory that another machine would not use. That is sure only if it belongs to an Erlang node, whose

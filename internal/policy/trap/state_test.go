@@ -140,6 +140,8 @@ func TestMnesiaIsBoundToTheNodeInItsSchema(t *testing.T) {
 		{"l\x00\x00\x00\x01d\x00\x07store@ajh\x02", "", true},
 		{"w\x07store@aj", "escript -sname store", true},
 		{"w\x07store@aj", "erl -sname store@a", false},
+		{"w\x0fon_node_store@ajw\x07store@aj", "NODENAME=store@a", false},
+		{"w\x0fon_node_store@ajw\x07store@aj", "", true},
 		{"w\x08store@ajj", "", false},
 		{"w\x0fstore@localhostj", "", false},
 		{"w\x0dnonode@nohostj", "", false},

@@ -111,7 +111,10 @@ func (c *client) statusAfterHandOver(ctx context.Context, notes []unitNote) (*st
 
 // isOnItsWay reports whether an app should run, but no owner may have stamped its data yet.
 func isOnItsWay(a *status.App) bool {
-	return a != nil && a.Wanted && !a.Local() && a.Job == nil && a.State != status.AppRunning
+	if a == nil || a.Local() || a.Job != nil {
+		return false
+	}
+	return a.Wanted && a.State != status.AppRunning
 }
 
 func (n *unitNote) refresh(ctx context.Context, s *kv.Store, doc *status.Document) error {

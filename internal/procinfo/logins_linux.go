@@ -63,7 +63,8 @@ func searchLogins(earlier map[uint64]string) (found map[string][]Login, owners m
 	if unix.Access(marksDir, unix.X_OK) != nil {
 		return nil, nil
 	}
-	found, owners = map[string][]Login{}, map[uint64]string{}
+	found = map[string][]Login{}
+	owners = map[uint64]string{}
 	for _, l := range allLogins() {
 		var st unix.Stat_t // a restarted logind uses the same names again
 		if unix.Stat(string(l), &st) != nil {

@@ -59,9 +59,11 @@ func (n Note) Heard(r appdata.Record, owner node.Name) Note {
 	}
 	switch {
 	case r.Accepted != "":
-		n.Owner, n.Start = r.Accepted, last.Since
+		n.Owner = r.Accepted
+		n.Start = last.Since
 	case last.Node != "":
-		n.Owner, n.Start = last.Node, last.Since
+		n.Owner = last.Node
+		n.Start = last.Since
 	case owner != "" && n.Data != Copies: // a node that has not stamped the data yet may be refused
 		n.Owner = owner
 	}

@@ -54,7 +54,8 @@ func (r *Reloader) noteOwners() {
 	defer notes.mu.Unlock()
 	used := r.Agent.Config()
 	if used != notes.config {
-		notes.config, notes.of = used, r.readNotes(used)
+		notes.of = r.readNotes(used)
+		notes.config = used
 	}
 	for unit, old := range notes.of {
 		next := r.nextNote(used, unit, old)

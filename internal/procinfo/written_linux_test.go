@@ -55,3 +55,14 @@ func TestASharedMappingCountsAsWriting(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+func TestFilesOnAnUnknownFUSEDriverStayBehind(t *testing.T) {
+	for kind, isLocal := range map[string]bool{"ext4": true, "fuse.mergerfs": true, "fuse.sshfs": false, "nfs4": false, "tmpfs": false} {
+		if got := (Mount{Type: kind}).IsLocalDisk(); got != isLocal {
+			t.Errorf("%s: got %v", kind, got)
+		}
+	}
+	if !(Mount{Type: "fuse.mergerfs"}).IsRemote() {
+		t.Error("an app that writes to an unknown driver may be frozen")
+	}
+}

@@ -47,9 +47,9 @@ demo-fast: build ## the demo, only up to the failover
 	bin/regent demo --fast
 
 # Tests of whole systems run in real time, and a busy machine can fail them. They have their own target, and go through a script
-# that may repeat them. The packages in SYSTEM have only such tests, and those in MIXED have some (see internal/testkit/scope).
+# that may repeat them. The packages in SYSTEM have only such tests, and those in MIXED have some (see tests/kit/scope).
 SYSTEM   = . ./tests/integration ./tests/external ./tests/run ./tests/security ./tests/examples/... ./manager/singleton ./manager/managertest ./tests/gate
-MIXED    = ./embedded ./kv ./embedded/internal/natsd ./manager/internal/workload ./examples/fencing
+MIXED    = ./embedded ./kv ./embedded/internal/natsd ./manager/internal/app/workload ./examples/fencing
 RELEASES = ./tests/compat ./tests/upgrade
 # These suites have targets of their own. Without their flags they run no test.
 FLAGGED  = ./tests/install ./tests/vm
@@ -93,7 +93,7 @@ system: ## the tests of whole systems that "make test" leaves out; downloads got
 
 # The tests of cgroups, addresses, mounts and other users skip themselves unless they run as root.
 # The packages in MIXED are left to "make system".
-PRIVILEGED = ./bus/cred ./cmd/regent/nodefile ./internal/procinfo ./manager/internal/... ./manager/run/...
+PRIVILEGED = ./bus/cred ./cmd/regent/internal/nodefile ./internal/host/... ./manager/local/... ./manager/internal/... ./manager/singleton/foreground
 privileged: ## the part of "make test" that is different for root
 	@$(MAKE) --no-print-directory test RESTFLAGS=-imports ONLY='$(filter-out $(shell go list $(MIXED)),$(shell go list $(PRIVILEGED)))'
 
@@ -164,8 +164,8 @@ long: ## wrong dates, attacks with messages, every change of the voters, long wa
 
 # The race detector can find nothing in these packages: they mostly watch other processes, or have
 # only one goroutine.
-RACELESS = ./tests/external ./tests/run ./tests/examples ./tests/gate ./examples/... ./cmd/regent/demo \
-	./policy/... ./internal/policy/... ./tests/machinetest ./tests/sim/... ./tests/model/... ./tests/internal/scenario ./tests/arch
+RACELESS = ./tests/external ./tests/run ./tests/examples ./tests/gate ./examples/... ./cmd/regent/internal/demo \
+	./policy/... ./tests/machinetest ./tests/sim/... ./tests/model/... ./tests/internal/scenario ./tests/arch
 RACE    ?= ./...
 RACING   = $(filter-out $(shell go list $(RACELESS)),$(shell go list $(RACE)))
 RACE_PACKAGES = $(filter-out $(RACE_SYSTEMS),$(filter $(PACKAGES),$(RACING)))
@@ -185,7 +185,7 @@ lint: ## formatting, vet on three systems, staticcheck, modern Go
 	@out="$$(gofmt -l $(GOFILES))"; if [ -n "$$out" ]; then echo "gofmt: $$out"; exit 1; fi
 	go vet -tags screens ./...
 	GOOS=windows $(CROSSVET) ./...
-	GOOS=darwin $(CROSSVET) ./manager/run/... # the rest is that of Linux or of Windows
+	GOOS=darwin $(CROSSVET) ./internal/host/... ./manager/local/... ./manager/internal/app/osproc ./manager/internal/fence/warden ./manager/singleton/foreground # the rest is that of Linux or of Windows
 	staticcheck="$$(go -C tests/internal/tools tool -n staticcheck)" && "$$staticcheck" -tags screens ./... && \
 	for module in $(OTHER_MODULES); do (cd $$module && go vet ./... && "$$staticcheck" ./...) || exit 1; done
 	@out="$$(go fix -diff ./... 2>&1)"; if [ -n "$$out" ]; then echo "$$out"; exit 1; fi
@@ -319,7 +319,7 @@ quadlet: package bin/debian-trixie ## the recipe for a podman Quadlet, and the w
 
 # Needs root on Debian. These releases have rsync 3.2.3, 3.2.7 and the newest. Without root, an old rsync does not confine a peer,
 # as docs/limits.md says, so that test is left out.
-DIRCOPY = ./manager/internal/storage/internal/dircopy
+DIRCOPY = ./manager/internal/storage/dircopy
 rsyncs: rsync-bullseye rsync-bookworm rsync-sid ## the tests of one copy with the oldest and the newest rsync, and with more seeds
 rsync-%:
 	rm -rf bin/$@ && $(DIRCOPY)/testdata/get-rsync $* bin/$@ && bin/$@/rsync --version | head -1

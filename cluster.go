@@ -24,8 +24,8 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/regent/regent/internal/policy/program"
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/policy/applying/program"
 )
 
 // Cluster is this program's part in a cluster. Set the fields, add functions with Go and Cron, and call Run.

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/regent/regent"
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // version is a build of a program. It has functions of Go, and jobs with their cron lines.

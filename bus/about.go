@@ -1,8 +1,8 @@
 package bus
 
 import (
-	"github.com/regent/regent/internal/policy/standby"
 	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/standby"
 )
 
 // sanitizeAbout returns a copy with short lists and short texts.

@@ -8,7 +8,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 
-	"github.com/regent/regent/internal/testkit/natstest"
+	"github.com/regent/regent/tests/kit/natstest"
 )
 
 // elsewhere is a connection with fake addresses, so that it can seem to lead to another machine.

@@ -3,7 +3,7 @@ package bus
 import (
 	"testing"
 
-	"github.com/regent/regent/internal/testkit/frozen"
+	"github.com/regent/regent/tests/kit/frozen"
 )
 
 func TestFrozenSubjects(t *testing.T) {

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/regent/regent/internal/policy/appdata"
-	"github.com/regent/regent/internal/policy/missed"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/appdata"
+	"github.com/regent/regent/policy/applying/missed"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 )

@@ -15,14 +15,14 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/regent/regent/internal/policy/appdata"
-	"github.com/regent/regent/internal/policy/fault"
-	"github.com/regent/regent/internal/policy/missed"
-	"github.com/regent/regent/internal/policy/standby"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/appdata"
+	"github.com/regent/regent/policy/applying/missed"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/standby"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble/fault"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write the golden files anew")

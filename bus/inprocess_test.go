@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/bus/cred"
-	"github.com/regent/regent/internal/testkit/bubble"
+	"github.com/regent/regent/tests/kit/bubble"
 )
 
 // stuckServer neither reads nor writes.

@@ -11,8 +11,8 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/bus/cred"
-	"github.com/regent/regent/internal/testkit/natstest"
-	"github.com/regent/regent/internal/testkit/wait"
+	"github.com/regent/regent/tests/kit/natstest"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // newKey returns a new cookie and its public key.

@@ -7,7 +7,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 
 	"github.com/regent/regent/bus/cred"
-	"github.com/regent/regent/internal/testkit/natstest"
+	"github.com/regent/regent/tests/kit/natstest"
 )
 
 func TestNeedsNoLogin(t *testing.T) {

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/regent/regent/embedded"
-	"github.com/regent/regent/internal/testkit/embeddedtest"
-	"github.com/regent/regent/internal/testkit/ownprocess"
+	"github.com/regent/regent/tests/kit/embeddedtest"
+	"github.com/regent/regent/tests/kit/ownprocess"
 )
 
 func TestCompanionAcceptsNobody(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/regent/regent/bus/cred"
-	"github.com/regent/regent/internal/testkit/testcookie"
+	"github.com/regent/regent/tests/kit/testcookie"
 )
 
 // FuzzMarker checks that a server refuses a data directory unless the marker file matches the server

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/regent/regent/internal/disk"
+	"github.com/regent/regent/internal/host/disk"
 )
 
 const (

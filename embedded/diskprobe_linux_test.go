@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/bubble"
+	"github.com/regent/regent/tests/kit/bubble"
 )
 
 // probedServer has only a data directory, which has just passed a check.

@@ -12,7 +12,7 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/embedded/internal/natsd/migrate"
 	"github.com/regent/regent/internal/async"
-	"github.com/regent/regent/internal/disk"
+	"github.com/regent/regent/internal/host/disk"
 )
 
 // This file opens a data directory of the first release. Only its marker has an identity.

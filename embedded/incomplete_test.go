@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"github.com/regent/regent/embedded"
-	"github.com/regent/regent/internal/testkit/embeddedtest"
-	"github.com/regent/regent/internal/testkit/ownprocess"
-	"github.com/regent/regent/internal/testkit/wait"
+	"github.com/regent/regent/tests/kit/embeddedtest"
+	"github.com/regent/regent/tests/kit/ownprocess"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 func TestVoterExplainsWhyItsReplicaIsIncomplete(t *testing.T) {

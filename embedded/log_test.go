@@ -13,7 +13,7 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 
-	"github.com/regent/regent/internal/testkit/bubble"
+	"github.com/regent/regent/tests/kit/bubble"
 )
 
 var _ server.Logger = (*serverLog)(nil)

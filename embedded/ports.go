@@ -21,7 +21,7 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/embedded/internal/natsd"
 	"github.com/regent/regent/internal/async"
-	"github.com/regent/regent/internal/listener"
+	"github.com/regent/regent/internal/host/listener"
 	"github.com/regent/regent/internal/relay"
 	"github.com/regent/regent/internal/resolve"
 )

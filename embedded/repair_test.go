@@ -15,10 +15,10 @@ import (
 
 	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/embedded/internal/natsd"
-	"github.com/regent/regent/internal/testkit/embeddedtest"
-	"github.com/regent/regent/internal/testkit/ownprocess"
-	"github.com/regent/regent/internal/testkit/scope"
-	"github.com/regent/regent/internal/testkit/wait"
+	"github.com/regent/regent/tests/kit/embeddedtest"
+	"github.com/regent/regent/tests/kit/ownprocess"
+	"github.com/regent/regent/tests/kit/scope"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // The test corrupts the oldest message on one voter's disk. After fetching the stream again, the voter

@@ -7,8 +7,8 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/bus/cred"
-	"github.com/regent/regent/internal/testkit/embeddedtest"
 	"github.com/regent/regent/policy/access"
+	"github.com/regent/regent/tests/kit/embeddedtest"
 )
 
 // Alice waits for the reply to a command while Bob's login is revoked. She must still get the reply.

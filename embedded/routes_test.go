@@ -11,9 +11,9 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/embedded"
-	"github.com/regent/regent/internal/testkit/embeddedtest"
-	"github.com/regent/regent/internal/testkit/port"
-	"github.com/regent/regent/internal/testkit/wait"
+	"github.com/regent/regent/tests/kit/embeddedtest"
+	"github.com/regent/regent/tests/kit/port"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // private returns an unexported field of the struct that p points to.

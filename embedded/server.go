@@ -28,7 +28,7 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/embedded/internal/natsd"
 	"github.com/regent/regent/internal/async"
-	"github.com/regent/regent/internal/disk"
+	"github.com/regent/regent/internal/host/disk"
 )
 
 // Server is one running voter.

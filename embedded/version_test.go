@@ -7,7 +7,7 @@ import (
 
 	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/embedded/internal/natsd"
-	"github.com/regent/regent/internal/testkit/embeddedtest"
+	"github.com/regent/regent/tests/kit/embeddedtest"
 )
 
 func TestVoterOnAnUnknownServerTouchesNothing(t *testing.T) {

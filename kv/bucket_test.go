@@ -15,11 +15,11 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/regent/regent/internal/testkit/kvtest"
-	"github.com/regent/regent/internal/testkit/virtual"
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/tests/kit/kvtest"
+	"github.com/regent/regent/tests/kit/virtual"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // tryOpen opens the bucket of cluster "test" with a deadline.

@@ -9,11 +9,11 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 
-	"github.com/regent/regent/internal/testkit/kvtest"
-	"github.com/regent/regent/internal/testkit/scope"
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/tests/kit/kvtest"
+	"github.com/regent/regent/tests/kit/scope"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // The proxy answers one request after the other, as a busy leader does. So a request that is given up still takes its time.

@@ -8,8 +8,8 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/regent/regent/internal/testkit/kvtest"
 	"github.com/regent/regent/kv"
+	"github.com/regent/regent/tests/kit/kvtest"
 )
 
 func TestStoreOnOneServerConforms(t *testing.T) {

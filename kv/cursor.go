@@ -9,8 +9,8 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/audit/notice"
 	"github.com/regent/regent/policy/node"
-	"github.com/regent/regent/policy/notice"
 )
 
 // "regent notify" remembers in the bucket how far it has sent the history.

@@ -9,8 +9,8 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 
-	"github.com/regent/regent/internal/testkit/port"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/tests/kit/port"
 )
 
 // A distant node gets a snapshot, although the records change several times during each round trip.

@@ -15,10 +15,10 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 
-	"github.com/regent/regent/internal/testkit/kvtest"
-	"github.com/regent/regent/internal/testkit/virtual"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/tests/kit/kvtest"
+	"github.com/regent/regent/tests/kit/virtual"
 )
 
 // scripted is a fake responder. It sends its prepared answers in order, and then repeats the last

@@ -7,10 +7,10 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/candidate"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 func TestForgettingASingletonLeavesItsRecordAlone(t *testing.T) {

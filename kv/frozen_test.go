@@ -3,9 +3,9 @@ package kv
 import (
 	"testing"
 
-	"github.com/regent/regent/internal/testkit/frozen"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/tests/kit/frozen"
 )
 
 func TestFrozenKeys(t *testing.T) {

@@ -9,10 +9,10 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy/audit"
-	"github.com/regent/regent/policy/notice"
+	"github.com/regent/regent/policy/audit/notice"
+	"github.com/regent/regent/tests/kit/scope"
 )
 
 // However the filter thins the history out, the pages together have each event once.

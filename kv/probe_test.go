@@ -9,9 +9,9 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 
-	"github.com/regent/regent/internal/testkit/virtual"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/tests/kit/virtual"
 )
 
 func TestProbeRevisionFollowsAcknowledgedWrites(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/regent/regent/internal/async"
-	"github.com/regent/regent/internal/policy/replica"
+	"github.com/regent/regent/policy/voters/replica"
 )
 
 // Quorum is the state of the bucket's replicas according to their leader. It is for display and for

@@ -10,11 +10,11 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // A backup is restored into another bucket. App records lose their owner, sessions are skipped, and other

@@ -13,11 +13,11 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 	"go.uber.org/goleak"
 
-	"github.com/regent/regent/internal/testkit/natstest"
-	"github.com/regent/regent/internal/testkit/port"
-	"github.com/regent/regent/internal/testkit/scope"
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/kv"
+	"github.com/regent/regent/tests/kit/natstest"
+	"github.com/regent/regent/tests/kit/port"
+	"github.com/regent/regent/tests/kit/scope"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // patience is the timeout of these tests. An election with the default timers takes up to 9 s.

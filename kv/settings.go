@@ -6,9 +6,9 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/regent/regent/internal/policy/standby"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/standby"
 )
 
 const settingsPrefix = "settings."

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/regent/regent/internal/policy/standby"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/standby"
 )
 
 const standbyPrefix = "standby."

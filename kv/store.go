@@ -21,8 +21,8 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/regent/regent/internal/async"
-	"github.com/regent/regent/internal/policy/replica"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/voters/replica"
 )
 
 // Options select the bucket and say how to reach it. Only Cluster is required.

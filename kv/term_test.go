@@ -6,10 +6,10 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 
-	"github.com/regent/regent/internal/testkit/port"
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy/candidate"
+	"github.com/regent/regent/tests/kit/port"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // The first reader after a restart of a single server stores the new term. Later readers count the term's age from

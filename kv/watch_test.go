@@ -12,12 +12,12 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/regent/regent/internal/testkit/kvtest"
-	"github.com/regent/regent/internal/testkit/port"
-	"github.com/regent/regent/internal/testkit/virtual"
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/tests/kit/kvtest"
+	"github.com/regent/regent/tests/kit/port"
+	"github.com/regent/regent/tests/kit/virtual"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // put repeats a write until its outcome is known. The test fails unless the write was applied.

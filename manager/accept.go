@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"github.com/regent/regent/bus/service"
-	"github.com/regent/regent/internal/policy/rehearsal"
-	"github.com/regent/regent/internal/policy/requests"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/access/requests"
+	"github.com/regent/regent/policy/standby/rehearsal"
 )
 
 // acceptData lets the next start of an app's group use the data of this node.

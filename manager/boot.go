@@ -9,9 +9,9 @@ import (
 	"slices"
 
 	"github.com/regent/regent/bus/cred"
-	"github.com/regent/regent/internal/policy/applying"
-	"github.com/regent/regent/manager/internal/link"
-	"github.com/regent/regent/manager/internal/watchdog"
+	"github.com/regent/regent/manager/internal/fence/watchdog"
+	"github.com/regent/regent/manager/internal/node/link"
+	"github.com/regent/regent/policy/applying"
 )
 
 // checkBoot is the check of a node's options and files, for New and for tryBoot. It completes the options.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/bus"
-	"github.com/regent/regent/manager/run/samehost"
+	"github.com/regent/regent/manager/local/samehost"
 	"github.com/regent/regent/policy"
 )
 

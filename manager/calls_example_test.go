@@ -10,8 +10,8 @@ import (
 	"sync"
 
 	"github.com/regent/regent/bus/proc"
-	"github.com/regent/regent/internal/testkit/port"
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/tests/kit/port"
 )
 
 func ExampleFunc() {

@@ -10,13 +10,13 @@ import (
 	"time"
 
 	"github.com/regent/regent/bus/cred"
-	"github.com/regent/regent/internal/testkit/port"
-	"github.com/regent/regent/internal/testkit/scope"
-	"github.com/regent/regent/internal/testkit/testcookie"
-	"github.com/regent/regent/internal/testkit/virtual"
-	"github.com/regent/regent/manager/internal/guard"
-	"github.com/regent/regent/manager/run/warden"
-	"github.com/regent/regent/policy/proof"
+	"github.com/regent/regent/manager/internal/fence/guard"
+	"github.com/regent/regent/manager/internal/fence/warden"
+	"github.com/regent/regent/policy/fence/proof"
+	"github.com/regent/regent/tests/kit/port"
+	"github.com/regent/regent/tests/kit/scope"
+	"github.com/regent/regent/tests/kit/testcookie"
+	"github.com/regent/regent/tests/kit/virtual"
 )
 
 // These tests guard the figures of docs/measurements.md by counts that are the same on every machine. Three whole nodes

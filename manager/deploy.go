@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/regent/regent/bus"
-	"github.com/regent/regent/internal/policy/applying"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/applying"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 )

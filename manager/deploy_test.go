@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/regent/regent/internal/policy/program"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/applying/program"
 )
 
 // stubbornNode refuses the first permissions.

@@ -29,7 +29,7 @@ import (
 	"context"
 
 	"github.com/regent/regent/bus/cred"
-	"github.com/regent/regent/manager/run"
+	"github.com/regent/regent/manager/internal/app/run"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"

@@ -1,7 +1,7 @@
 package manager
 
 import (
-	"github.com/regent/regent/manager/internal/workload"
+	"github.com/regent/regent/manager/internal/app/workload"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/checkup"
 )

@@ -1,8 +1,8 @@
 package manager
 
 import (
-	"github.com/regent/regent/manager/internal/jobs"
-	"github.com/regent/regent/manager/run"
+	"github.com/regent/regent/manager/internal/app/jobs"
+	"github.com/regent/regent/manager/internal/app/run"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/job"
 )

@@ -1,11 +1,11 @@
 package manager
 
 import (
-	"github.com/regent/regent/manager/internal/guard"
-	"github.com/regent/regent/manager/internal/mount"
-	"github.com/regent/regent/manager/run/osproc"
-	"github.com/regent/regent/manager/run/samehost"
-	"github.com/regent/regent/manager/run/warden"
+	"github.com/regent/regent/manager/internal/app/osproc"
+	"github.com/regent/regent/manager/internal/fence/guard"
+	"github.com/regent/regent/manager/internal/fence/warden"
+	"github.com/regent/regent/manager/internal/resource/mount"
+	"github.com/regent/regent/manager/local/samehost"
 )
 
 // Main must be the first call in main of every program that runs a node, because a node starts

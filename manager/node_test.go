@@ -10,13 +10,13 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/embedded"
-	"github.com/regent/regent/internal/testkit/kvtest"
 	"github.com/regent/regent/kv"
-	"github.com/regent/regent/manager/agent"
+	"github.com/regent/regent/manager/internal/node/agent"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/tests/kit/kvtest"
 )
 
 // runAgent runs only the node's state machine, on a store in memory, until the end of the test.

@@ -11,10 +11,10 @@ import (
 	"testing"
 
 	"github.com/regent/regent/embedded"
-	"github.com/regent/regent/manager/internal/apps"
-	"github.com/regent/regent/manager/internal/guard"
-	"github.com/regent/regent/manager/internal/roster"
-	"github.com/regent/regent/manager/run/applog"
+	"github.com/regent/regent/manager/internal/app/applog"
+	"github.com/regent/regent/manager/internal/app/apps"
+	"github.com/regent/regent/manager/internal/fence/guard"
+	"github.com/regent/regent/manager/internal/node/roster"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
 )

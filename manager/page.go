@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/regent/regent/bus/service"
-	"github.com/regent/regent/manager/internal/keys"
-	"github.com/regent/regent/manager/internal/roster"
+	"github.com/regent/regent/manager/internal/node/keys"
+	"github.com/regent/regent/manager/internal/node/roster"
 	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/manager/web"
 	"github.com/regent/regent/policy/access"

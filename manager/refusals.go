@@ -1,7 +1,7 @@
 package manager
 
 import (
-	"github.com/regent/regent/manager/internal/apps"
+	"github.com/regent/regent/manager/internal/app/apps"
 	"github.com/regent/regent/policy/config"
 )
 

@@ -9,7 +9,7 @@ import (
 	"runtime/trace"
 	"time"
 
-	"github.com/regent/regent/manager/agent"
+	"github.com/regent/regent/manager/internal/node/agent"
 )
 
 const (

@@ -3,7 +3,7 @@ package manager
 import (
 	"context"
 
-	"github.com/regent/regent/manager/internal/standbys"
+	"github.com/regent/regent/manager/internal/app/standbys"
 )
 
 // newStandbys connects rehearsals to the node's other parts. ctx ends when the node is told to stop.

@@ -14,13 +14,12 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/embedded"
-	"github.com/regent/regent/internal/policy/fault"
 	"github.com/regent/regent/kv"
-	"github.com/regent/regent/manager/agent"
-	"github.com/regent/regent/manager/internal/keys"
-	"github.com/regent/regent/manager/internal/link"
-	"github.com/regent/regent/manager/internal/roster"
-	"github.com/regent/regent/manager/internal/voter"
+	"github.com/regent/regent/manager/internal/node/agent"
+	"github.com/regent/regent/manager/internal/node/keys"
+	"github.com/regent/regent/manager/internal/node/link"
+	"github.com/regent/regent/manager/internal/node/roster"
+	"github.com/regent/regent/manager/internal/node/voter"
 	"github.com/regent/regent/manager/web"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/candidate"
@@ -28,6 +27,7 @@ import (
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble/fault"
 )
 
 const (

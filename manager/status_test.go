@@ -12,11 +12,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/bubble"
-	"github.com/regent/regent/manager/internal/keys"
-	"github.com/regent/regent/manager/internal/link"
-	"github.com/regent/regent/manager/internal/voter"
+	"github.com/regent/regent/manager/internal/node/keys"
+	"github.com/regent/regent/manager/internal/node/link"
+	"github.com/regent/regent/manager/internal/node/voter"
 	"github.com/regent/regent/policy/access"
+	"github.com/regent/regent/tests/kit/bubble"
 )
 
 func httpNode(t *testing.T, addr string, log io.Writer) *Node {

@@ -6,6 +6,9 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
+// LineTimeFormat is the form of the time of a line, in UTC.
+const LineTimeFormat = "2006-01-02T15:04:05.000Z"
+
 // Line is one line of an app's output.
 type Line struct {
 	Time   time.Time `json:"time"` // when the node read the line

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/regent/regent/internal/calendar"
+	"github.com/regent/regent/policy/job/calendar"
 )
 
 // Schedule says when a job runs. An app whose Schedule is the zero value is no job, and runs all the time.

@@ -9,7 +9,7 @@ import (
 	"github.com/nats-io/jwt/v2"
 
 	"github.com/regent/regent/bus/cred"
-	"github.com/regent/regent/internal/testkit/testcookie"
+	"github.com/regent/regent/tests/kit/testcookie"
 )
 
 func authorityOf(t *testing.T, cookie string) *cred.Authority {

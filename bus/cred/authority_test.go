@@ -16,8 +16,8 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nkeys"
 
-	"github.com/regent/regent/internal/testkit/testcookie"
 	"github.com/regent/regent/policy/access"
+	"github.com/regent/regent/tests/kit/testcookie"
 )
 
 func mustDerive(t *testing.T, cookie, cluster string) *Authority {

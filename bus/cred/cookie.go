@@ -15,7 +15,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/regent/regent/internal/disk"
+	"github.com/regent/regent/internal/host/disk"
 )
 
 // Errors about cookies. They are wrapped with details.

@@ -15,7 +15,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/regent/regent/internal/testkit/testcookie"
+	"github.com/regent/regent/tests/kit/testcookie"
 )
 
 const human = "correct horse battery"

@@ -9,7 +9,7 @@ import (
 )
 
 // The nats CLI reads a bucket through a consumer, and whoever may create one can make the server publish to any subject.
-// So these requests of people go to the nodes, which rewrite them. See manager/internal/keys/inspect.go.
+// So these requests of people go to the nodes, which rewrite them. See manager/internal/node/keys/inspect.go.
 
 // inspectionOf returns the start of the subjects for a role. An operator sees what a viewer sees.
 func inspectionOf(r access.Role, cluster string) string {

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/testcookie"
 	"github.com/regent/regent/policy/access"
+	"github.com/regent/regent/tests/kit/testcookie"
 )
 
 // A server reads at most 4096 bytes of the line with which a client logs in. The other fields of that line need about 400.

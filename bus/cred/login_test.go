@@ -16,7 +16,7 @@ import (
 	"github.com/nats-io/jwt/v2"
 	"github.com/nats-io/nkeys"
 
-	"github.com/regent/regent/internal/testkit/testcookie"
+	"github.com/regent/regent/tests/kit/testcookie"
 )
 
 func mustLogin(t *testing.T, a *Authority) *Login {

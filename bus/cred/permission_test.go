@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/regent/regent/bus/cred"
-	"github.com/regent/regent/internal/testkit/testcookie"
+	"github.com/regent/regent/tests/kit/testcookie"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write the permissions of docs/nats.md anew")

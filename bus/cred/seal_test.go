@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"testing"
 
-	"github.com/regent/regent/internal/testkit/testcookie"
+	"github.com/regent/regent/tests/kit/testcookie"
 )
 
 func TestSealNeedsTheCookieAndThePurpose(t *testing.T) {

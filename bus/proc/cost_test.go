@@ -6,7 +6,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/regent/regent/internal/testkit/bubble"
+	"github.com/regent/regent/tests/kit/bubble"
 )
 
 // This test guards the figures about messages in docs/dev/benchmarks.md by counts that are the same on every machine.

@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/regent/regent/bus"
-	"github.com/regent/regent/internal/testkit/bubble"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/tests/kit/bubble"
 )
 
 // fabric is a transport in memory. Like core NATS it can lose, repeat, delay and reorder frames.

@@ -13,10 +13,10 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/regent/regent/bus"
-	"github.com/regent/regent/internal/testkit/bubble"
-	testscope "github.com/regent/regent/internal/testkit/scope"
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/tests/kit/bubble"
+	testscope "github.com/regent/regent/tests/kit/scope"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // TestDeliveryGuaranteesHoldUnderFaults injects faults while three nodes talk. Messages must arrive in order, at most

@@ -15,7 +15,7 @@ import (
 	"io"
 
 	"github.com/regent/regent/bus/cred"
-	"github.com/regent/regent/internal/policy/applying"
+	"github.com/regent/regent/policy/applying"
 	"github.com/regent/regent/policy/node"
 )
 

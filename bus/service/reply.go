@@ -16,13 +16,13 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/micro"
 
-	"github.com/regent/regent/internal/policy/appdata"
-	"github.com/regent/regent/internal/policy/applying"
-	"github.com/regent/regent/internal/policy/fault"
 	"github.com/regent/regent/policy/access"
+	"github.com/regent/regent/policy/appdata"
+	"github.com/regent/regent/policy/applying"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/trouble/fault"
 )
 
 // ConfigReply says which nodes use the new specification, and what has changed.

@@ -14,11 +14,11 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/regent/regent/internal/policy/rehearsal"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/standby/rehearsal"
 	"github.com/regent/regent/policy/voters"
 )
 

@@ -22,9 +22,9 @@ import (
 	"github.com/nats-io/nats.go/micro"
 
 	"github.com/regent/regent/bus"
-	"github.com/regent/regent/internal/policy/requests"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
+	"github.com/regent/regent/policy/access/requests"
 	"github.com/regent/regent/policy/node"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/regent/regent/internal/testkit/virtual"
+	"github.com/regent/regent/tests/kit/virtual"
 )
 
 func TestANewSessionDuringAReconnectLosesNoRequest(t *testing.T) {

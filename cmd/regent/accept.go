@@ -10,11 +10,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/regent/regent/bus/service"
-	"github.com/regent/regent/internal/policy/requests"
-	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy/access"
+	"github.com/regent/regent/policy/access/requests"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
 func newAccept() *cobra.Command {

@@ -9,11 +9,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/fsclock"
-	"github.com/regent/regent/internal/testkit/scope"
-	"github.com/regent/regent/internal/testkit/virtual/nodes"
 	"github.com/regent/regent/manager"
-	"github.com/regent/regent/manager/run"
+	"github.com/regent/regent/tests/kit/fsclock"
+	"github.com/regent/regent/tests/kit/scope"
+	"github.com/regent/regent/tests/kit/virtual/nodes"
 )
 
 // copies is a story in which each node has a directory of its own for the app web.
@@ -64,7 +63,7 @@ func (s *copies) boot(names ...string) {
 			o.ReadConfig = func() (*manager.Config, error) { return manager.LoadConfig(file) }
 			if o.Config = config; len(config.Apps) > 1 {
 				o.Apps["db"] = func() manager.Application {
-					return run.Func(func(ctx context.Context, _ run.Start) error { <-ctx.Done(); return nil })
+					return manager.Func(func(ctx context.Context, _ manager.Start) error { <-ctx.Done(); return nil })
 				}
 			}
 		})

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/regent/regent/cmd/regent/doctor"
-	"github.com/regent/regent/cmd/regent/nodefile"
-	"github.com/regent/regent/internal/policy/applying"
+	"github.com/regent/regent/cmd/regent/internal/doctor"
+	"github.com/regent/regent/cmd/regent/internal/nodefile"
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/policy/applying"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"

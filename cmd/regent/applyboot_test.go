@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/policy/applying"
-	"github.com/regent/regent/internal/testkit/scope"
+	"github.com/regent/regent/policy/applying"
 	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/tests/kit/scope"
 )
 
 // allHadBefore checks the backups of the nodes.

@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/regent/regent/policy/rollout"
+	"github.com/regent/regent/policy/applying/rollout"
 	"github.com/regent/regent/policy/status"
 )
 

@@ -18,15 +18,15 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/service"
-	"github.com/regent/regent/cmd/regent/doctor"
+	"github.com/regent/regent/cmd/regent/internal/doctor"
 	"github.com/regent/regent/internal/async"
-	"github.com/regent/regent/internal/policy/applying"
-	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/policy/applying"
+	"github.com/regent/regent/policy/applying/rollout"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
-	"github.com/regent/regent/policy/rollout"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // courier takes one file to the nodes.

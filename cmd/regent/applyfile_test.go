@@ -16,11 +16,11 @@ import (
 
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/service"
-	"github.com/regent/regent/internal/policy/applying"
-	"github.com/regent/regent/internal/testkit/output"
-	"github.com/regent/regent/internal/testkit/scope"
-	"github.com/regent/regent/internal/testkit/testcookie"
+	"github.com/regent/regent/policy/applying"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/tests/kit/output"
+	"github.com/regent/regent/tests/kit/scope"
+	"github.com/regent/regent/tests/kit/testcookie"
 )
 
 const remoteWeb = "remote_apply: true\napps:\n  web: {nodes: all}\n"

@@ -14,8 +14,8 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/applying/rollout"
 	"github.com/regent/regent/policy/node"
-	"github.com/regent/regent/policy/rollout"
 	"github.com/regent/regent/policy/status"
 )
 

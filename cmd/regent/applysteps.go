@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/regent/regent/bus"
-	"github.com/regent/regent/internal/policy/requests"
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/policy/rollout"
+	"github.com/regent/regent/policy/access/requests"
+	"github.com/regent/regent/policy/applying/rollout"
 )
 
 // stepsAtOnce keeps a login below its limit for the status. A step asks for it each second, and twice at its end.

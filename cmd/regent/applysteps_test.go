@@ -13,13 +13,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/regent/regent/bus/service"
-	"github.com/regent/regent/internal/policy/requests"
-	"github.com/regent/regent/internal/testkit/bubble"
-	"github.com/regent/regent/internal/testkit/scope"
-	"github.com/regent/regent/internal/testkit/virtual/nodes"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/policy/rollout"
+	"github.com/regent/regent/policy/access/requests"
+	"github.com/regent/regent/policy/applying/rollout"
+	"github.com/regent/regent/tests/kit/bubble"
+	"github.com/regent/regent/tests/kit/scope"
+	"github.com/regent/regent/tests/kit/virtual/nodes"
 )
 
 // diary has what slow apps have done, such as "db starts" and "db runs".

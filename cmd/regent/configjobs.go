@@ -7,11 +7,11 @@ import (
 	"time"
 	_ "time/tzdata" // a container may have no files of time zones
 
-	"github.com/regent/regent/internal/calendar"
-	"github.com/regent/regent/internal/policy/applying"
-	"github.com/regent/regent/manager/run/osproc"
+	"github.com/regent/regent/manager/local"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/applying"
 	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/job/calendar"
 )
 
 // dueTimes is what "config check" says about a job.
@@ -44,7 +44,7 @@ func (c *configCheck) addJobs(cfg *config.Config, now time.Time) {
 
 // jobWarnings compares the jobs with this machine. now is in the machine's zone.
 func jobWarnings(file string, cfg *config.Config, now time.Time) []config.Diagnostic {
-	return applying.JobWarnings(file, cfg, now, func(unit string) string { return osproc.Command{Unit: unit}.UnitRestart() })
+	return applying.JobWarnings(file, cfg, now, local.UnitRestart)
 }
 
 // parseNow reads the flag --now. It needs an offset, because the jobs and the machine may all have different zones.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/async"
-	"github.com/regent/regent/internal/testkit/bubble"
+	"github.com/regent/regent/tests/kit/bubble"
 )
 
 func TestNodeSavesCPUOnlyWhileIdle(t *testing.T) {

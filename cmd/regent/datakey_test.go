@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/scope"
+	"github.com/regent/regent/tests/kit/scope"
 )
 
 func TestAPlannedMoveSaysWhatItHasLost(t *testing.T) {

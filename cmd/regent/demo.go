@@ -3,7 +3,7 @@ package main
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/regent/regent/cmd/regent/demo"
+	"github.com/regent/regent/cmd/regent/internal/demo"
 )
 
 func newDemo() *cobra.Command {

@@ -17,10 +17,9 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/service"
-	"github.com/regent/regent/cmd/regent/doctor"
-	"github.com/regent/regent/cmd/regent/nodefile"
-	"github.com/regent/regent/cmd/regent/support"
-	"github.com/regent/regent/internal/policy/trouble"
+	"github.com/regent/regent/cmd/regent/internal/doctor"
+	"github.com/regent/regent/cmd/regent/internal/nodefile"
+	"github.com/regent/regent/cmd/regent/internal/support"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy"
@@ -29,6 +28,7 @@ import (
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
 type doctorFlags struct {

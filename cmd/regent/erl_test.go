@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/host/spool"
 	"github.com/regent/regent/manager"
-	"github.com/regent/regent/manager/run/spool"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/machine"

@@ -8,11 +8,11 @@ import (
 	"regexp"
 	"testing"
 
-	"github.com/regent/regent/internal/testkit/bubble"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/tests/kit/bubble"
 )
 
 func TestParseEval(t *testing.T) {

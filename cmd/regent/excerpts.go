@@ -9,10 +9,10 @@ import (
 	"unicode"
 
 	"github.com/regent/regent/bus/service"
-	"github.com/regent/regent/internal/policy/rehearsal"
-	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/standby/rehearsal"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // No reason quotes the output of an app. Commands add the last lines themselves, for a person who may read the app's log.

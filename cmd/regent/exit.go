@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/regent/regent/bus/service"
-	"github.com/regent/regent/internal/journal"
+	"github.com/regent/regent/internal/host/journal"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/machine"

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/regent/regent/internal/testkit/frozen"
+	"github.com/regent/regent/tests/kit/frozen"
 )
 
 func TestFrozenFlags(t *testing.T) {

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/regent/regent/internal/testkit/ownprocess"
-	"github.com/regent/regent/internal/testkit/scope"
+	"github.com/regent/regent/tests/kit/ownprocess"
+	"github.com/regent/regent/tests/kit/scope"
 )
 
 func TestWrongGuessesGetTheRightWords(t *testing.T) {

@@ -20,8 +20,8 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
-	"github.com/regent/regent/cmd/regent/doctor"
-	"github.com/regent/regent/cmd/regent/nodefile"
+	"github.com/regent/regent/cmd/regent/internal/doctor"
+	"github.com/regent/regent/cmd/regent/internal/nodefile"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"

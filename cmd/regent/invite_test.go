@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/regent/regent/internal/testkit/output"
+	"github.com/regent/regent/tests/kit/output"
 )
 
 var someInvitation = invitation{[]byte("the cookie\n"), []byte("servers: [regent@a] # \xff\n")}

@@ -8,9 +8,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/regent/regent/bus/cred"
-	"github.com/regent/regent/internal/testkit/ownprocess"
-	"github.com/regent/regent/internal/testkit/testcookie"
 	"github.com/regent/regent/policy/access"
+	"github.com/regent/regent/tests/kit/ownprocess"
+	"github.com/regent/regent/tests/kit/testcookie"
 )
 
 // The login has expired by this machine's clock, but that clock may be ahead.

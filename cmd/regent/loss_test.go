@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/scope"
+	"github.com/regent/regent/tests/kit/scope"
 )
 
 // runWithCopies leaves web on n1@h, and copies with its newest stamp on the standbys. The app may move back by priority.

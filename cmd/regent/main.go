@@ -8,9 +8,9 @@ import (
 	"os/signal"
 	"syscall"
 
+	"github.com/regent/regent/internal/host/spool"
 	"github.com/regent/regent/manager"
-	"github.com/regent/regent/manager/run/foreground"
-	"github.com/regent/regent/manager/run/spool"
+	"github.com/regent/regent/manager/singleton/foreground"
 )
 
 func main() {

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/scope"
+	"github.com/regent/regent/tests/kit/scope"
 )
 
 func TestShellsAreOfferedAppsAndNodes(t *testing.T) {

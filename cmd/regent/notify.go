@@ -15,12 +15,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/regent/regent/bus"
-	"github.com/regent/regent/internal/journal"
+	"github.com/regent/regent/internal/host/journal"
 	"github.com/regent/regent/manager/notify"
 	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
-	"github.com/regent/regent/policy/notice"
+	"github.com/regent/regent/policy/audit/notice"
 	"github.com/regent/regent/policy/status"
 )
 

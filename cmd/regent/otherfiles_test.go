@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/scope"
+	"github.com/regent/regent/tests/kit/scope"
 )
 
 // edits replaces a text in the file of each node.

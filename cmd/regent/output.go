@@ -10,8 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/regent/regent/internal/journal"
-	"github.com/regent/regent/manager/run/applog"
+	"github.com/regent/regent/internal/host/journal"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
 )
@@ -34,7 +33,7 @@ func appOutputPrinter(w io.Writer, format string) func(policy.Line) {
 		} else if toJournal {
 			fmt.Fprintf(w, "epoch=%d stream=%s %s: %s\n", l.Epoch, l.Stream, l.App, l.Text)
 		} else {
-			fmt.Fprintf(w, "%s epoch=%d stream=%s %s: %s\n", l.Time.Format(applog.TimeFormat), l.Epoch, l.Stream, l.App, l.Text)
+			fmt.Fprintf(w, "%s epoch=%d stream=%s %s: %s\n", l.Time.Format(policy.LineTimeFormat), l.Epoch, l.Stream, l.App, l.Text)
 		}
 	}
 }
@@ -51,7 +50,7 @@ func logPrinter(buffer io.Writer, cmd *cobra.Command) func(policy.Line) {
 				policy.Line
 			}{1, l})
 		} else {
-			fmt.Fprintln(buffer, clean(fmt.Sprintf("%s  %s  epoch %d  %s  %s", l.Time.Format(applog.TimeFormat), l.Node, l.Epoch, l.Stream, l.Text)))
+			fmt.Fprintln(buffer, clean(fmt.Sprintf("%s  %s  epoch %d  %s  %s", l.Time.Format(policy.LineTimeFormat), l.Node, l.Epoch, l.Stream, l.Text)))
 		}
 	}
 }

@@ -11,12 +11,12 @@ import (
 	"time"
 
 	"github.com/regent/regent/bus/service"
-	"github.com/regent/regent/internal/testkit/bubble"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/tests/kit/bubble"
 )
 
 func document() *status.Document {

@@ -12,8 +12,8 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // TestReferenceIsCurrent compares the generated lists of docs/reference.md with the code.

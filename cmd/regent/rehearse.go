@@ -13,10 +13,10 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/service"
-	"github.com/regent/regent/internal/policy/rehearsal"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/standby/rehearsal"
 	"github.com/regent/regent/policy/status"
 )
 

@@ -12,11 +12,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/policy/rehearsal"
-	"github.com/regent/regent/internal/testkit/output"
-	"github.com/regent/regent/internal/testkit/scope"
-	"github.com/regent/regent/internal/testkit/virtual/nodes"
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/policy/standby/rehearsal"
+	"github.com/regent/regent/tests/kit/output"
+	"github.com/regent/regent/tests/kit/scope"
+	"github.com/regent/regent/tests/kit/virtual/nodes"
 )
 
 // stage is a story whose apps can be broken on one node.

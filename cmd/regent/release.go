@@ -9,9 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/regent/regent/internal/policy/leaving"
-	"github.com/regent/regent/internal/unitnote"
-	"github.com/regent/regent/manager/run/osproc"
+	"github.com/regent/regent/manager/local"
+	"github.com/regent/regent/policy/appdata/leaving"
 )
 
 func newRelease() *cobra.Command {
@@ -31,7 +30,7 @@ The Compose project of an app has the name APP.compose here.`,
   regent release --all`,
 		Args: cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, units []string) error {
-			kept := osproc.KeptUnits()
+			kept := local.KeptUnits()
 			if all == (len(units) > 0) {
 				return usage("release", "name a unit, or use --all")
 			} else if all {
@@ -67,7 +66,7 @@ func releaseUnit(ctx context.Context, n unitNote, keepBlocked bool) (string, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	free, err := osproc.KeepUnitBlocked(ctx, n.unit) // first, because it fails while a node has the unit
+	free, err := local.KeepUnitBlocked(ctx, n.unit) // first, because it fails while a node has the unit
 	if err != nil {
 		return "", err
 	}
@@ -83,14 +82,14 @@ func releaseUnit(ctx context.Context, n unitNote, keepBlocked bool) (string, err
 	case leaving.Block:
 	}
 	if why != "" {
-		return blockedText(n, why, free), unitnote.MarkReleased(n.unit)
+		return blockedText(n, why, free), local.MarkReleased(n.unit)
 	}
-	return freedText(n), osproc.ReleaseUnit(ctx, n.unit)
+	return freedText(n), local.ReleaseUnit(ctx, n.unit)
 }
 
 // disableUnit returns why the unit must stay blocked, or "" if only a person can start it now.
 func disableUnit(ctx context.Context, unit string) string {
-	starters, err := osproc.DisableUnit(ctx, unit)
+	starters, err := local.DisableUnit(ctx, unit)
 	if err != nil {
 		return fmt.Sprintf("because regent can't see what would start it (%v)", err)
 	} else if len(starters) > 0 {

@@ -12,10 +12,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/regent/regent/bus"
-	"github.com/regent/regent/internal/policy/leaving"
-	"github.com/regent/regent/internal/unitnote"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/manager/local"
+	"github.com/regent/regent/policy/appdata/leaving"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/status"
 )
@@ -40,7 +40,7 @@ func readUnitNotes(cmd *cobra.Command, units []string, withCommands bool) (notes
 		installed = &config.Config{}
 	}
 	for _, unit := range units {
-		notes = append(notes, unitNote{unitnote.Read(unit), unit})
+		notes = append(notes, unitNote{local.Note(unit), unit})
 	}
 	for _, app := range installed.Apps {
 		fromFile := leaving.Note{App: app.Name, Data: leaving.PlaceOf(app)}
@@ -65,7 +65,7 @@ func askCluster(cmd *cobra.Command, installed *config.Config, notes []unitNote) 
 	t := target{timeout: askClusterMax, quiet: true}
 	t.bindLogin(&cobra.Command{}) // only for the defaults of its flags
 	t.command = cmd
-	if local, _, _ := localNodes(t); len(local) == 0 {
+	if nodes, _, _ := localNodes(t); len(nodes) == 0 {
 		t.server = strings.Join(serversOf(installed), ",")
 	}
 	return t.run(forRequests, func(ctx context.Context, c *client) error {
@@ -132,7 +132,7 @@ func (n *unitNote) refresh(ctx context.Context, s *kv.Store, doc *status.Documen
 	n.Note = n.Heard(stored.Record, app.Node)
 	n.IsFresh = !isOnItsWay(app)
 	if n.unit != "" {
-		_ = unitnote.Write(n.unit, n.Note) // the old text says that it may be old
+		_ = local.WriteNote(n.unit, n.Note) // the old text says that it may be old
 	}
 	return nil
 }

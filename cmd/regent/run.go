@@ -18,12 +18,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/regent/regent/bus"
-	"github.com/regent/regent/cmd/regent/doctor"
+	"github.com/regent/regent/cmd/regent/internal/doctor"
 	"github.com/regent/regent/manager"
-	"github.com/regent/regent/manager/run/foreground"
-	"github.com/regent/regent/manager/run/osproc"
-	"github.com/regent/regent/manager/run/samehost"
+	"github.com/regent/regent/manager/local/samehost"
 	"github.com/regent/regent/manager/singleton/campaign"
+	"github.com/regent/regent/manager/singleton/foreground"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/candidate"
 	"github.com/regent/regent/policy/checkup"
@@ -142,7 +141,7 @@ func (f *runFlags) check(cmd *cobra.Command, args []string) (onLost syscall.Sign
 	wrong := func(format string, args ...any) (syscall.Signal, error) {
 		return 0, withHelp(cmd, usage("run", format, args...))
 	}
-	onLost, changed := osproc.Signal(strings.TrimPrefix(strings.ToUpper(f.onLost), "SIG")), cmd.Flags().Changed
+	onLost, changed := foreground.SignalNamed(strings.TrimPrefix(strings.ToUpper(f.onLost), "SIG")), cmd.Flags().Changed
 	switch {
 	case cmd.ArgsLenAtDash() != 1 || len(args) < 2:
 		return wrong("expected one NAME, then --, then the command. For example: regent run backup-job -- ./backup.sh")

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/bus"
-	"github.com/regent/regent/cmd/regent/doctor"
+	"github.com/regent/regent/cmd/regent/internal/doctor"
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/singleton/campaign"

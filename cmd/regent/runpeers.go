@@ -19,9 +19,9 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/manager"
-	"github.com/regent/regent/manager/run/foreground"
-	"github.com/regent/regent/manager/run/samehost"
+	"github.com/regent/regent/manager/local/samehost"
 	"github.com/regent/regent/manager/singleton/campaign"
+	"github.com/regent/regent/manager/singleton/foreground"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/candidate"
 	"github.com/regent/regent/policy/config"

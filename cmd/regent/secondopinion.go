@@ -7,7 +7,7 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/service"
-	"github.com/regent/regent/internal/opinion"
+	"github.com/regent/regent/manager/remote/opinion"
 	"github.com/regent/regent/policy/status"
 )
 

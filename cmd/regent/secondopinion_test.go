@@ -6,12 +6,12 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 
-	faults "github.com/regent/regent/internal/policy/fault"
-	"github.com/regent/regent/internal/testkit/natstest"
-	"github.com/regent/regent/internal/testkit/ownprocess"
-	"github.com/regent/regent/internal/testkit/scope"
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy/status"
+	faults "github.com/regent/regent/policy/trouble/fault"
+	"github.com/regent/regent/tests/kit/natstest"
+	"github.com/regent/regent/tests/kit/ownprocess"
+	"github.com/regent/regent/tests/kit/scope"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 func (c *cluster) awaitStatus(t *testing.T, want string) {

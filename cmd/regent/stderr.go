@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/regent/regent/manager/run/spool"
+	"github.com/regent/regent/internal/host/spool"
 )
 
 // outliveOutput is for commands whose work matters more than their output. It keeps a reader that is gone or

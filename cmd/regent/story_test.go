@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/output"
-	"github.com/regent/regent/internal/testkit/virtual/nodes"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/tests/kit/output"
+	"github.com/regent/regent/tests/kit/virtual/nodes"
 )
 
 // story gives commands to whole nodes in virtual time. It tries each command once.

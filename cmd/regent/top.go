@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/regent/regent/bus/service"
-	"github.com/regent/regent/cmd/regent/top"
+	"github.com/regent/regent/cmd/regent/internal/top"
 	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/policy/access"
 )

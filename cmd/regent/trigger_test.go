@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/output"
-	"github.com/regent/regent/internal/testkit/scope"
+	"github.com/regent/regent/tests/kit/output"
+	"github.com/regent/regent/tests/kit/scope"
 )
 
 func TestWaitForARunEndsWhenItsJobIsRemoved(t *testing.T) {

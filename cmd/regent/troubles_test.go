@@ -18,17 +18,17 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/bus/service"
-	"github.com/regent/regent/cmd/regent/doctor"
-	"github.com/regent/regent/internal/policy/trouble"
-	"github.com/regent/regent/internal/testkit/natstest"
-	"github.com/regent/regent/internal/testkit/troubled"
-	"github.com/regent/regent/internal/testkit/wait"
+	"github.com/regent/regent/cmd/regent/internal/doctor"
 	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/manager/web"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
+	"github.com/regent/regent/tests/kit/natstest"
+	"github.com/regent/regent/tests/kit/troubled"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 func TestEveryViewShowsEveryKindOfTrouble(t *testing.T) {

@@ -19,7 +19,7 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/service"
-	"github.com/regent/regent/internal/journal"
+	"github.com/regent/regent/internal/host/journal"
 	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/manager/web"
 	"github.com/regent/regent/policy/access"

@@ -11,11 +11,11 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
-	"github.com/regent/regent/internal/testkit/ownprocess"
-	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/tests/kit/ownprocess"
+	"github.com/regent/regent/tests/kit/scope"
 )
 
 // waiting runs a command in the background. The result waits for a line of standard error with this text.

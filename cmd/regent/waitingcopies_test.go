@@ -3,9 +3,9 @@ package main
 import (
 	"testing"
 
-	"github.com/regent/regent/internal/policy/appdata"
-	"github.com/regent/regent/internal/testkit/troubled"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/appdata"
+	"github.com/regent/regent/tests/kit/troubled"
 )
 
 func TestACommandSaysThatItWaitsForACopy(t *testing.T) {

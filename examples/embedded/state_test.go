@@ -6,7 +6,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/regent/regent/internal/testkit/embeddedtest"
+	"github.com/regent/regent/tests/kit/embeddedtest"
 )
 
 func TestOlderEpochCannotOverwriteTheState(t *testing.T) {

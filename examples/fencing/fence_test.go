@@ -16,7 +16,7 @@ import (
 
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/embedded"
-	"github.com/regent/regent/internal/testkit/embeddedtest"
+	"github.com/regent/regent/tests/kit/embeddedtest"
 )
 
 // writer returns the environment of an instance with this epoch.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/bubble"
+	"github.com/regent/regent/tests/kit/bubble"
 )
 
 func TestWaitsEndWithTheContext(t *testing.T) {

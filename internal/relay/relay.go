@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/async"
-	"github.com/regent/regent/internal/listener"
+	"github.com/regent/regent/internal/host/listener"
 	"github.com/regent/regent/internal/resolve"
 )
 

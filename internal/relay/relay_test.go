@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/wait"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // silentServer greets one client. It then only reads, and reports all that it has got.

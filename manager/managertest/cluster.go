@@ -22,12 +22,12 @@ import (
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/resolve"
 	"github.com/regent/regent/manager"
-	"github.com/regent/regent/manager/agent"
-	"github.com/regent/regent/manager/internal/guard"
-	"github.com/regent/regent/manager/run/warden"
+	"github.com/regent/regent/manager/internal/fence/guard"
+	"github.com/regent/regent/manager/internal/fence/warden"
+	"github.com/regent/regent/manager/internal/node/agent"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
-	"github.com/regent/regent/policy/proof"
+	"github.com/regent/regent/policy/fence/proof"
 	"github.com/regent/regent/policy/status"
 )
 

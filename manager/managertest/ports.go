@@ -6,7 +6,7 @@ import (
 	"net"
 	"sync/atomic"
 
-	"github.com/regent/regent/internal/listener"
+	"github.com/regent/regent/internal/host/listener"
 )
 
 // A voter opens its ports a while after they were chosen. So they lie below those that the system hands out, to

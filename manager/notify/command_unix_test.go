@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/regent/regent/policy/notice"
+	"github.com/regent/regent/policy/audit/notice"
 )
 
 func TestCommandGetsTheTextUnchanged(t *testing.T) {

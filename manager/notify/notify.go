@@ -1,4 +1,4 @@
-// Package notify (not for users) sends the events of a cluster to a receiver. policy/notice decides, and this package
+// Package notify (not for users) sends the events of a cluster to a receiver. policy/audit/notice decides, and this package
 // carries that out.
 package notify
 
@@ -16,8 +16,8 @@ import (
 	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/audit/notice"
 	"github.com/regent/regent/policy/node"
-	"github.com/regent/regent/policy/notice"
 	"github.com/regent/regent/policy/status"
 )
 

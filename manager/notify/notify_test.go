@@ -7,12 +7,12 @@ import (
 	"testing"
 
 	"github.com/regent/regent/bus/service"
-	"github.com/regent/regent/internal/testkit/virtual"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
-	"github.com/regent/regent/policy/notice"
+	"github.com/regent/regent/policy/audit/notice"
+	"github.com/regent/regent/tests/kit/virtual"
 )
 
 func TestOwnClaimWithoutAnAnswerMakesNoDuplicate(t *testing.T) {

@@ -19,7 +19,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/regent/regent/policy/notice"
+	"github.com/regent/regent/policy/audit/notice"
 )
 
 // Receiver delivers one notice. It must return when ctx ends.

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/bubble"
-	"github.com/regent/regent/policy/notice"
+	"github.com/regent/regent/policy/audit/notice"
+	"github.com/regent/regent/tests/kit/bubble"
 )
 
 func TestRetryAfterInSecondsOrAsADate(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/audit/notice"
 	"github.com/regent/regent/policy/candidate"
-	"github.com/regent/regent/policy/notice"
 )
 
 // losses writes the event singleton_lost. A last candidate can't report its own death, and there may be no node.

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/regent/regent/bus/service"
-	"github.com/regent/regent/internal/opinion"
 	"github.com/regent/regent/kv"
+	"github.com/regent/regent/manager/remote/opinion"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/candidate"
 	"github.com/regent/regent/policy/node"

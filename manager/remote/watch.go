@@ -11,7 +11,7 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/internal/async"
-	"github.com/regent/regent/internal/policy/requests"
+	"github.com/regent/regent/policy/access/requests"
 	"github.com/regent/regent/policy/status"
 )
 

@@ -10,8 +10,8 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 
-	"github.com/regent/regent/internal/testkit/natstest"
 	"github.com/regent/regent/manager/singleton"
+	"github.com/regent/regent/tests/kit/natstest"
 )
 
 // On a new server, the first run begins after one lease, which is 20 s.

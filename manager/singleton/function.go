@@ -8,10 +8,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/regent/regent/manager/internal/firstprocess"
-	"github.com/regent/regent/manager/internal/leaseclock"
-	"github.com/regent/regent/manager/run"
-	"github.com/regent/regent/manager/run/samehost"
+	"github.com/regent/regent/internal/host/firstprocess"
+	"github.com/regent/regent/internal/host/leaseclock"
+	"github.com/regent/regent/manager/internal/app/run"
+	"github.com/regent/regent/manager/local/samehost"
 	"github.com/regent/regent/policy/candidate"
 )
 

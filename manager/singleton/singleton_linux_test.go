@@ -18,11 +18,11 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 
-	"github.com/regent/regent/internal/testkit/natstest"
-	"github.com/regent/regent/internal/testkit/port"
-	"github.com/regent/regent/internal/testkit/promise"
-	"github.com/regent/regent/manager/run/samehost"
+	"github.com/regent/regent/manager/local/samehost"
 	"github.com/regent/regent/manager/singleton"
+	"github.com/regent/regent/tests/kit/natstest"
+	"github.com/regent/regent/tests/kit/port"
+	"github.com/regent/regent/tests/kit/promise"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/bubble"
+	"github.com/regent/regent/tests/kit/bubble"
 )
 
 func TestIdleConnectionsAreLimited(t *testing.T) {

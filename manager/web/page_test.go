@@ -23,13 +23,13 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/bus/service"
-	"github.com/regent/regent/internal/testkit/natstest"
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/tests/kit/natstest"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // These tests give the page a node that says anything. tests/external uses real nodes and a real browser.

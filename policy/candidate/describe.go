@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/regent/regent/internal/policy/standby"
 	"github.com/regent/regent/internal/slew"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/standby"
 	"github.com/regent/regent/policy/status"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/regent/regent/internal/policy/appdata"
+	"github.com/regent/regent/policy/appdata"
 	"github.com/regent/regent/policy/config/tree"
 )
 

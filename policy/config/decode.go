@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/regent/regent/internal/calendar"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config/tree"
+	"github.com/regent/regent/policy/job/calendar"
 	"github.com/regent/regent/policy/node"
 )
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/regent/regent/internal/policy/appdata"
+	"github.com/regent/regent/policy/appdata"
 	"github.com/regent/regent/policy/config/tree"
 )
 

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/regent/regent/internal/policy/drbd"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config/tree"
+	"github.com/regent/regent/policy/resource/drbd"
 )
 
 // Mount is a disk that moves with an app.

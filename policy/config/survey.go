@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/appdata"
 	"github.com/regent/regent/policy/node"
 )
 

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/regent/regent/internal/policy/drbd"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config/tree"
+	"github.com/regent/regent/policy/resource/drbd"
 )
 
 // The name becomes a part of paths and of a drop-in. systemd's limit must also fit the name of the slice.

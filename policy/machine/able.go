@@ -3,9 +3,9 @@ package machine
 import (
 	"slices"
 
-	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // whyUnable returns why node n can't run the app now, or "" if it can. The second result is the error of

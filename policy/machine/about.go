@@ -3,9 +3,9 @@ package machine
 import (
 	"reflect"
 
-	"github.com/regent/regent/internal/policy/standby"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/standby"
 )
 
 // What does a node tell about an app only for people? The machine carries these facts to the status of all nodes.

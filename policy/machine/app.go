@@ -3,12 +3,12 @@ package machine
 import (
 	"slices"
 
-	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/appdata"
 	"github.com/regent/regent/policy/audit"
-	"github.com/regent/regent/policy/internal/crashes"
-	"github.com/regent/regent/policy/internal/fitness"
-	"github.com/regent/regent/policy/internal/sorted"
+	"github.com/regent/regent/policy/machine/internal/crashes"
+	"github.com/regent/regent/policy/machine/internal/fitness"
+	"github.com/regent/regent/policy/machine/internal/sorted"
 	"github.com/regent/regent/policy/node"
 )
 

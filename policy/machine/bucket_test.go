@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/policy/internal/disk"
+	"github.com/regent/regent/policy/machine/internal/disk"
 	"github.com/regent/regent/policy/status"
 )
 

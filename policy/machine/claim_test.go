@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/policy/internal/fitness"
+	"github.com/regent/regent/policy/machine/internal/fitness"
 )
 
 func TestCreateRecord(t *testing.T) {

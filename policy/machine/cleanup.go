@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/regent/regent/internal/policy/fault"
-	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
-	"github.com/regent/regent/policy/internal/fitness"
+	"github.com/regent/regent/policy/machine/internal/fitness"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
+	"github.com/regent/regent/policy/trouble/fault"
 )
 
 // This file handles failed cleanups. A run ends only after its cleanup. If the cleanup fails, this node

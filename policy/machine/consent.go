@@ -5,8 +5,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/appdata"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/regent/regent/internal/policy/appdata"
-	"github.com/regent/regent/internal/policy/trouble"
+	"github.com/regent/regent/policy/appdata"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // How does an app move if regent keeps its copies? While the holder owns the app, a standby whose copies work counts as able,

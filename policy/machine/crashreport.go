@@ -2,7 +2,7 @@ package machine
 
 import (
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/policy/internal/fitness"
+	"github.com/regent/regent/policy/machine/internal/fitness"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )

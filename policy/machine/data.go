@@ -3,11 +3,11 @@ package machine
 import (
 	"slices"
 
-	"github.com/regent/regent/internal/policy/appdata"
-	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/appdata"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // Does this node have the app's data? Package appdata decides, and the start itself has the last word: see runEnd.wrongData.

@@ -3,7 +3,7 @@ package machine
 import (
 	"time"
 
-	"github.com/regent/regent/policy/internal/disk"
+	"github.com/regent/regent/policy/machine/internal/disk"
 )
 
 type (

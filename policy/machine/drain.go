@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // A drained node gives up its apps, and takes no others. Its local apps stop.

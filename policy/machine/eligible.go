@@ -3,8 +3,8 @@ package machine
 import (
 	"cmp"
 
-	"github.com/regent/regent/internal/policy/missed"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/applying/missed"
 	"github.com/regent/regent/policy/status"
 )
 

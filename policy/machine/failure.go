@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
-	"github.com/regent/regent/policy/internal/fitness"
+	"github.com/regent/regent/policy/machine/internal/fitness"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // When has an app "failed here"? After a failed start or a crash loop (runEnd.failure), if a start would fail (noteBroken), or if

@@ -1,9 +1,9 @@
 package machine
 
 import (
-	"github.com/regent/regent/internal/policy/fault"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble/fault"
 )
 
 // faultOn returns the cause behind the text that whyUnable or groupObstacle has returned for node n.

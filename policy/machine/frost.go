@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/regent/regent/internal/policy/harm"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
-	"github.com/regent/regent/policy/internal/lease"
+	"github.com/regent/regent/policy/fence/harm"
+	"github.com/regent/regent/policy/machine/internal/lease"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )

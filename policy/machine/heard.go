@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/policy/internal/sorted"
+	"github.com/regent/regent/policy/machine/internal/sorted"
 	"github.com/regent/regent/policy/node"
 )
 

@@ -6,12 +6,12 @@ import (
 	"slices"
 	"time"
 
-	"github.com/regent/regent/internal/policy/appdata"
-	"github.com/regent/regent/internal/policy/fault"
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/policy/internal/lease"
+	"github.com/regent/regent/policy/appdata"
+	"github.com/regent/regent/policy/machine/internal/lease"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble/fault"
 )
 
 // Each node publishes a Heartbeat on the subject regent.CLUSTER.hb.NODE, every Lease.Heartbeat and at

@@ -5,11 +5,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/regent/regent/internal/policy/appdata"
-	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/appdata"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // Only a lost machine may cost data. The holder of an app's data is the node on which the app has last started. A node with an

@@ -3,10 +3,10 @@ package machine
 import (
 	"time"
 
-	"github.com/regent/regent/internal/policy/fault"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble/fault"
 )
 
 // Input is an event for the state machine. Applying it updates what the machine knows.

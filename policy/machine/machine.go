@@ -44,15 +44,15 @@ import (
 	"slices"
 	"time"
 
-	"github.com/regent/regent/internal/policy/fault"
-	"github.com/regent/regent/internal/policy/standby"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
-	"github.com/regent/regent/policy/internal/clock"
-	"github.com/regent/regent/policy/internal/disk"
-	"github.com/regent/regent/policy/internal/lease"
+	"github.com/regent/regent/policy/machine/internal/clock"
+	"github.com/regent/regent/policy/machine/internal/disk"
+	"github.com/regent/regent/policy/machine/internal/lease"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/standby"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble/fault"
 )
 
 // Config holds the settings of one machine.

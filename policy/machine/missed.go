@@ -4,8 +4,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/regent/regent/internal/policy/missed"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/applying/missed"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )

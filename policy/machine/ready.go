@@ -12,7 +12,7 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// This file limits the time of a start, and says where an app is ready. The checks themselves run in manager/run.
+// This file limits the time of a start, and says where an app is ready. The checks themselves run in manager/internal/app/run.
 
 // startMax limits the start of a distributed app that has no StartLimit.
 const startMax = 5 * time.Minute

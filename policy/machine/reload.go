@@ -3,8 +3,8 @@ package machine
 import (
 	"slices"
 
-	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/appdata"
 )
 
 // Reload has the apps of a node's files after a change. A reload changes no list of nodes, and makes no

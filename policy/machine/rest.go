@@ -1,6 +1,6 @@
 package machine
 
-import "github.com/regent/regent/policy/internal/lease"
+import "github.com/regent/regent/policy/machine/internal/lease"
 
 // Is all well enough for pulses to replace renewals? Package lease has the rule; this file tells it what the node sees.
 

@@ -3,7 +3,7 @@ package machine
 import (
 	"testing"
 
-	"github.com/regent/regent/policy/internal/lease"
+	"github.com/regent/regent/policy/machine/internal/lease"
 )
 
 // An older node waits for a shorter Grace before it expires a session, even if it is hidden.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/policy/internal/disk"
+	"github.com/regent/regent/policy/machine/internal/disk"
 )
 
 // The tests in this file check the rules of docs/dev/protocol.md. Two rules are tested elsewhere: when

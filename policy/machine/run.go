@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/regent/regent/internal/policy/fault"
-	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
-	"github.com/regent/regent/policy/internal/lease"
+	"github.com/regent/regent/policy/machine/internal/lease"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
+	"github.com/regent/regent/policy/trouble/fault"
 )
 
 // run is one instance of the app on this node. It exists until all its processes are confirmed

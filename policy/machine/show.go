@@ -6,11 +6,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/regent/regent/internal/policy/fault"
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/policy/internal/lease"
+	"github.com/regent/regent/policy/machine/internal/lease"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble/fault"
 )
 
 // What does a node show? The files show*.go build the status from the facts that the decisions use.

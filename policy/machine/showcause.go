@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // explain says why an app runs where it does, and why each other node of its list does not run it.

@@ -7,11 +7,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/regent/regent/internal/policy/fault"
-	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
+	"github.com/regent/regent/policy/trouble/fault"
 )
 
 // What does each feature add to the status of an app? describe and the cache call these functions.

@@ -3,9 +3,9 @@ package machine
 import (
 	"slices"
 
-	"github.com/regent/regent/internal/policy/fault"
-	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
+	"github.com/regent/regent/policy/trouble/fault"
 )
 
 // showFollowing completes the status of a job from that of the app that it follows.

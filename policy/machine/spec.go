@@ -3,9 +3,9 @@ package machine
 import (
 	"slices"
 
-	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // spec is the specification that this node uses, and the record with the cluster's

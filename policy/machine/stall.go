@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy/audit"
-	"github.com/regent/regent/policy/internal/lease"
+	"github.com/regent/regent/policy/machine/internal/lease"
 )
 
 // What does the operator hear of a stalled store? No rule of safety reads this file.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
-	"github.com/regent/regent/policy/internal/fitness"
+	"github.com/regent/regent/policy/machine/internal/fitness"
 )
 
 // commanded is the combined effect of all start and stop commands on this node.

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/tests/kit/scope"
 )
 
 // The function that StatusFunc returns must give the same status even after the state machine has

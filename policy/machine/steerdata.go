@@ -3,8 +3,8 @@ package machine
 import (
 	"slices"
 
-	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/appdata"
 )
 
 // SteerData tells the part that stamps and copies an app's data about a change. A step has at most one for each app.

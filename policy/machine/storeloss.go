@@ -6,7 +6,7 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
-	"github.com/regent/regent/policy/internal/lease"
+	"github.com/regent/regent/policy/machine/internal/lease"
 )
 
 // What does a node do when its store is gone?

@@ -3,9 +3,9 @@ package machine
 import (
 	"slices"
 
-	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // An app does not move away from state that its keys don't name. Only its owner can see such state, and writes that into

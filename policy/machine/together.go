@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/regent/regent/internal/policy/applying"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/applying"
 	"github.com/regent/regent/policy/status"
 )
 

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/regent/regent/internal/policy/fault"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble/fault"
 )
 
 // What does this node wait for? Its heartbeats and its status say it in words.

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // What will a command do? The page and "regent top" show that before they ask for a confirmation. The nodes still

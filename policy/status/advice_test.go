@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/regent/regent/internal/policy/appdata"
+	"github.com/regent/regent/policy/appdata"
 )
 
 func TestAdviceOffersAcceptanceOnlyWhereItHelps(t *testing.T) {

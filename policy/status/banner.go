@@ -1,8 +1,8 @@
 package status
 
 import (
-	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // The check lists everything, for a log or a ticket. The banner of the page has little room, so it names each trouble once.

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // Level says how well a cluster is. Its value is the exit code of "regent status --check".

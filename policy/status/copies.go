@@ -5,10 +5,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/regent/regent/internal/policy/appdata"
-	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/appdata"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // Words and forecasts about the copies that regent makes for the key "copy_every".

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // Words about the data of an app.

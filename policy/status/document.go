@@ -12,12 +12,12 @@ import (
 	"slices"
 	"time"
 
-	"github.com/regent/regent/internal/policy/appdata"
-	"github.com/regent/regent/internal/policy/fault"
-	"github.com/regent/regent/internal/policy/replica"
-	"github.com/regent/regent/internal/policy/standby"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/appdata"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/standby"
+	"github.com/regent/regent/policy/trouble/fault"
+	"github.com/regent/regent/policy/voters/replica"
 )
 
 // Schema is the version of every document.

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/regent/regent/internal/policy/fault"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/job"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/trouble/fault"
 )
 
 // The status has no output of an app, because every role reads it. This file says which excerpts of the app's log explain

@@ -5,10 +5,10 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/regent/regent/internal/policy/standby"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/job"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/standby"
 )
 
 func TestOnlyPresentFailuresWantExcerpts(t *testing.T) {

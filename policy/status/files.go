@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/regent/regent/internal/policy/missed"
-	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/applying/missed"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // FileProblem names nodes whose configuration files need attention.

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/regent/regent/internal/policy/fault"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/trouble/fault"
 )
 
 // What would happen if nodes went down? The forecast uses the standings that the nodes have reported,

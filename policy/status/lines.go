@@ -1,7 +1,7 @@
 package status
 
 import (
-	"github.com/regent/regent/internal/policy/trouble"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // Parts of the list of troubles, as sentences. A view lists all of Document.Troubles instead.

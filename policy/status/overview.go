@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // What does a person see at a glance? The page in the browser and "regent top" both show a Headline and Rows.

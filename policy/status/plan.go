@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // Plan is the answer of "regent plan": what would happen if some nodes went down now.

@@ -3,9 +3,9 @@ package status_test
 import (
 	"testing"
 
-	"github.com/regent/regent/internal/policy/trouble"
-	"github.com/regent/regent/internal/testkit/troubled"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
+	"github.com/regent/regent/tests/kit/troubled"
 )
 
 func TestAJobIsNotDownWhileItsAppIsRehearsed(t *testing.T) {

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // Remark is what a node has noticed about an app on its own machine. Only RemarkAdopting, RemarkStray and RemarkForeignMount

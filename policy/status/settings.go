@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/regent/regent/internal/policy/standby"
-	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/standby"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // Which settings differ between an app's owner and its standbys?

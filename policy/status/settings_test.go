@@ -4,10 +4,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/regent/regent/internal/policy/standby"
-	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/standby"
+	"github.com/regent/regent/policy/trouble"
 )
 
 func TestAChangeOfTheSettingsFailsTheCheckAfterItsGrace(t *testing.T) {

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/regent/regent/internal/policy/standby"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/standby"
 )
 
 // Does each standby work, and can other nodes connect to the owner?

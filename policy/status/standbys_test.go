@@ -5,11 +5,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/regent/regent/internal/policy/standby"
-	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/standby"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // onThreeVoters has apps that run on a@h, with the given standby and a fit one after it.

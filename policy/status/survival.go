@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/regent/regent/internal/policy/standby"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/standby"
 )
 
 // Survival says which pause of the whole network an instance survives. It is zero if that is unknown.

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // What is wrong? Only the files troubles*.go decide that. The views list the result.

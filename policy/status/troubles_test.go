@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/policy/standby"
-	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/standby"
+	"github.com/regent/regent/policy/trouble"
 )
 
 func TestCheckOfANamedApp(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // What is wrong with an app itself?

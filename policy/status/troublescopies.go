@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/regent/regent/internal/policy/appdata"
-	"github.com/regent/regent/internal/policy/trouble"
+	"github.com/regent/regent/policy/appdata"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // What is wrong with the copies that regent makes?

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/regent/regent/internal/policy/trouble"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // What would keep an app from failing over?

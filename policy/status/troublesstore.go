@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/regent/regent/internal/policy/replica"
-	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/trouble"
+	"github.com/regent/regent/policy/voters/replica"
 )
 
 // What is wrong with the replicas of the records, and with the logins?

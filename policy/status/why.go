@@ -7,14 +7,14 @@ import (
 	"strings"
 	"time"
 
-	"github.com/regent/regent/internal/policy/appdata"
-	"github.com/regent/regent/internal/policy/fault"
-	"github.com/regent/regent/internal/policy/missed"
-	"github.com/regent/regent/internal/policy/standby"
-	"github.com/regent/regent/internal/policy/trouble"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/appdata"
+	"github.com/regent/regent/policy/applying/missed"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/standby"
+	"github.com/regent/regent/policy/trouble"
+	"github.com/regent/regent/policy/trouble/fault"
 )
 
 // This file builds the output of "regent why". A node's status has a Cause for each app, and a Standing

@@ -8,7 +8,7 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/regent/regent/internal/policy/trouble"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // Words and colours that the status, the page and "regent top" have in common.

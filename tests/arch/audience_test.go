@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// No exported name may go away (see tests/api), but few are made for other programs. A reader must see which,
+// Few exported names are made for other programs. A reader must see which,
 // and the list of packages on pkg.go.dev shows only the first sentence of each.
 func TestPackagesSayWhetherTheyAreMeantForUsers(t *testing.T) {
 	comments := map[string]string{}

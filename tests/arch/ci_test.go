@@ -11,7 +11,7 @@ func TestShortTestsSayWhatTheyLeaveOut(t *testing.T) {
 	asks := regexp.MustCompile(`testing\.Short\(\)`)
 	skips := regexp.MustCompile(`if testing\.Short\(\) \{\s*\w+\.Skip`)
 	for _, f := range loaded(t).files {
-		if f.pkg == "internal/testkit/scope" || f.pkg == "internal/testkit/ownprocess" {
+		if f.pkg == "tests/kit/scope" || f.pkg == "tests/kit/ownprocess" {
 			continue
 		}
 		if asks.MatchString(skips.ReplaceAllString(read(t, f.path), "")) {

@@ -14,8 +14,8 @@ import (
 func TestTheStatusSteersNoData(t *testing.T) {
 	const storage, filler = "manager/internal/storage/", "policy/machine/showdetails.go"
 	handlers := []string{
-		storage, "internal/policy/appdata/", "manager/data.go", "manager/internal/apps/data.go",
-		"manager/internal/workload/data.go", "manager/internal/workload/copies.go",
+		storage, "policy/appdata/", "manager/data.go", "manager/internal/app/apps/data.go",
+		"manager/internal/app/workload/data.go", "manager/internal/app/workload/copies.go",
 		"tests/sim/copier.go", "tests/sim/copies.go", "tests/machinetest/copier_test.go",
 	}
 	waysToTheStatus := []string{"Status", "Statuses", "StatusFunc", "AwaitStatus", "View", "reporter"}
@@ -23,7 +23,7 @@ func TestTheStatusSteersNoData(t *testing.T) {
 	users := map[string][]string{
 		"FailedHere":  {filler},
 		"LastStamped": {filler},
-		"CopyRound":   {filler, "policy/status/", "cmd/regent/", "manager/remote/", "manager/internal/standbys/rehearse.go"},
+		"CopyRound":   {filler, "policy/status/", "cmd/regent/", "manager/remote/", "manager/internal/app/standbys/rehearse.go"},
 	}
 	r := loaded(t)
 	for _, place := range handlers {

@@ -243,7 +243,7 @@ func configurationKeys(t *testing.T) (keys []string) {
 // gets.
 func TestVariablesDocumented(t *testing.T) {
 	var names []string
-	for _, m := range regexp.MustCompile(`"(REGENT_\w+)":`).FindAllStringSubmatch(read(t, "manager/run/osproc/environment.go"), -1) {
+	for _, m := range regexp.MustCompile(`"(REGENT_\w+)":`).FindAllStringSubmatch(read(t, "manager/internal/app/osproc/environment.go"), -1) {
 		names = append(names, m[1])
 	}
 	if len(names) < 15 {
@@ -413,7 +413,7 @@ func TestSecurityClaimsAreTested(t *testing.T) {
 		t.Fatalf("docs/dev/security.md names %d tests", len(named))
 	}
 	for _, n := range named {
-		if !slices.ContainsFunc([]string{"./tests/security", "./tests/integration", "./tests/external", "./bus/cred", "./cmd/regent", "./embedded", "./manager", "./manager/internal/keys", "./manager/web", "./manager/run/private"}, func(dir string) bool { return missingTest(dir, n[1]) == "" }) {
+		if !slices.ContainsFunc([]string{"./tests/security", "./tests/integration", "./tests/external", "./bus/cred", "./cmd/regent", "./embedded", "./manager", "./manager/internal/node/keys", "./manager/web", "./internal/host/private"}, func(dir string) bool { return missingTest(dir, n[1]) == "" }) {
 			t.Errorf("docs/dev/security.md: there is no test %s", n[1])
 		}
 	}

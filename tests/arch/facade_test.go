@@ -3,6 +3,7 @@ package arch
 import (
 	"go/ast"
 	"go/types"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -10,11 +11,11 @@ import (
 )
 
 // parts lists the parts of a node, below manager/internal.
-var parts = []string{"datadir", "roster", "link", "keys", "voter", "guard", "workload", "apps"}
+var parts = []string{node + "datadir", node + "roster", node + "link", node + "keys", node + "voter", fence + "guard", app + "workload", app + "apps"}
 
 func TestPartsOfANodeSayWhatTheyAre(t *testing.T) {
-	for _, part := range parts {
-		pkg := "manager/internal/" + part
+	for _, pkg := range parts {
+		part := path.Base(pkg)
 		if !slices.ContainsFunc(loaded(t).in(pkg), func(f *ast.File) bool { return strings.HasPrefix(f.Doc.Text(), "Package "+part+" ") }) {
 			t.Errorf("%s has no package comment", pkg)
 		}
@@ -24,7 +25,11 @@ func TestPartsOfANodeSayWhatTheyAre(t *testing.T) {
 // A part gets all that it needs when it is made.
 func TestNodeSetsNoFieldOfAPart(t *testing.T) {
 	r := loaded(t)
-	ofPart := regexp.MustCompile(`^\*(` + strings.Join(parts, "|") + `)\.`)
+	var names []string
+	for _, pkg := range parts {
+		names = append(names, path.Base(pkg))
+	}
+	ofPart := regexp.MustCompile(`^\*(` + strings.Join(names, "|") + `)\.`)
 	var fields []string // of Node
 	var targets []ast.Expr
 	for _, f := range r.in("manager") {

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/regent/regent/internal/testkit/frozen"
 	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/tests/kit/frozen"
 )
 
 // The words that scripts compare with.
@@ -20,7 +20,7 @@ func TestFrozenValues(t *testing.T) {
 		"policy/machine": "RefusalKind",
 		"policy/status":  "AppState NodeState Cause Standing Fate Mode ExitKind",
 
-		"internal/policy/trouble": "Kind Level",
+		"policy/trouble": "Kind Level",
 	} {
 		for name := range strings.FieldsSeq(names) {
 			found := valuesOf(constants(t, pkg, name, ""))
@@ -33,7 +33,7 @@ func TestFrozenValues(t *testing.T) {
 		}
 	}
 	for _, m := range regexp.MustCompile(`audit\.EventType = "(\w+)"|"(REGENT_(?:EVENT_\w+|WEBHOOK))`).FindAllStringSubmatch(
-		read(t, "policy/notice/notice.go")+read(t, "manager/notify/receiver.go")+read(t, "cmd/regent/notify.go"), -1) {
+		read(t, "policy/audit/notice/notice.go")+read(t, "manager/notify/receiver.go")+read(t, "cmd/regent/notify.go"), -1) {
 		values = append(values, "notify: "+m[1]+m[2])
 	}
 	for _, verb := range constants(t, "bus/service", "", "Verb") {
@@ -42,7 +42,7 @@ func TestFrozenValues(t *testing.T) {
 	for name, code := range constants(t, "cmd/regent", "", "exit") {
 		values = append(values, name+": "+code)
 	}
-	for _, m := range regexp.MustCompile(`"(REGENT_\w+)":`).FindAllStringSubmatch(read(t, "manager/run/osproc/environment.go"), -1) {
+	for _, m := range regexp.MustCompile(`"(REGENT_\w+)":`).FindAllStringSubmatch(read(t, "manager/internal/app/osproc/environment.go"), -1) {
 		values = append(values, "variable: "+m[1])
 	}
 	frozen.Check(t, "values.txt", values)

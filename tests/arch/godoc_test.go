@@ -10,7 +10,7 @@ import (
 // "go doc" does not follow an alias, so the comments of package manager repeat the members of these types.
 func TestGoDocShowsWhatAnAppImplementsAndGets(t *testing.T) {
 	comments, members := map[string]string{}, map[string]*ast.FieldList{}
-	for _, f := range append(loaded(t).in("manager"), loaded(t).in("manager/run")...) {
+	for _, f := range append(loaded(t).in("manager"), loaded(t).in("manager/internal/app/run")...) {
 		for _, d := range f.Decls {
 			decl, _ := d.(*ast.GenDecl)
 			for i := 0; decl != nil && i < len(decl.Specs); i++ {

@@ -15,7 +15,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/regent/regent/internal/testkit/frozen"
+	"github.com/regent/regent/tests/kit/frozen"
 )
 
 // messages says where the source defines each piece of JSON: in a type, or in the one struct with JSON tags inside
@@ -28,8 +28,8 @@ var messages = map[string]string{
 	"subject ping, reply":    "bus pong",
 	"subject pulse":          "bus versionedPulse",
 	"subject singleton":      "bus hello",
-	"subject voters":         "manager/internal/roster Question",
-	"subject voters, reply":  "manager/internal/roster Answer",
+	"subject voters":         "manager/internal/node/roster Question",
+	"subject voters, reply":  "manager/internal/node/roster Answer",
 
 	"request":                       "bus/service Request",
 	"request, header Regent-For":    "bus/service Asker",
@@ -37,8 +37,8 @@ var messages = map[string]string{
 	"reply to config":               "bus/service ConfigReply",
 	"reply to cookie":               "policy/access Cookies",
 	"reply to file":                 "bus/service sealedReply",
-	"request file, sealed":          "internal/policy/applying Request",
-	"reply to file, sealed":         "internal/policy/applying Answer",
+	"request file, sealed":          "policy/applying Request",
+	"reply to file, sealed":         "policy/applying Answer",
 	"reply to login":                "bus/service LoginReply",
 	"reply to logs":                 "policy LogPage",
 	"reply to recover":              "policy/voters Recovery",
@@ -48,30 +48,30 @@ var messages = map[string]string{
 	"reply to status with aside":    "bus/service AsideReply",
 	"reply to status with history":  "policy/audit Page",
 	"reply to status with page":     "bus/service PageReply",
-	"reply to the step inspect":     "internal/policy/rehearsal Inspection",
-	"reply to the step connect":     "internal/policy/rehearsal Connections",
+	"reply to the step inspect":     "policy/standby/rehearsal Inspection",
+	"reply to the step connect":     "policy/standby/rehearsal Connections",
 	"reply to voters":               "policy/voters Report",
 	"function exec":                 "manager ExecRequest",
-	"function exec, reply":          "manager/run/osproc Finished",
+	"function exec, reply":          "manager/internal/app/osproc Finished",
 	"function inbox, reply's entry": "bus/proc InboxEntry",
 
 	"record, its version":              "kv checkVersion()",
 	"record app":                       "kv storedApp",
-	"record app, as the demo reads":    "cmd/regent/demo record",
+	"record app, as the demo reads":    "cmd/regent/internal/demo record",
 	"record config":                    "policy SpecRecord",
 	"record config with groups":        "kv versionedSpec",
-	"record data":                      "internal/policy/appdata Record",
-	"file .regent-stamp":               "internal/policy/appdata File",
+	"record data":                      "policy/appdata Record",
+	"file .regent-stamp":               "policy/appdata File",
 	"record job":                       "policy/job Record",
 	"record identity":                  "kv identityRecord",
 	"record logins":                    "kv loginsRecord",
 	"record name":                      "kv GlobalName",
 	"record node":                      "policy SessionRecord",
-	"record notify":                    "policy/notice Cursor",
+	"record notify":                    "policy/audit/notice Cursor",
 	"record permit":                    "policy PermitRecord",
 	"record run, drain, pause, forget": "policy Order",
-	"record settings":                  "internal/policy/standby Settings",
-	"record standby":                   "internal/policy/standby Record",
+	"record settings":                  "policy/standby Settings",
+	"record standby":                   "policy/standby Record",
 	"record term":                      "kv termRecord",
 	"record singleton":                 "policy/candidate Record",
 	"record singleton, forgotten":      "kv forgotten",
@@ -81,15 +81,15 @@ var messages = map[string]string{
 	"copy of an app, request":       "manager/internal/storage request",
 	"copy of an app, offer":         "manager/internal/storage offer",
 	"copy of an app, choice":        "manager/internal/storage choice",
-	"copy of an app, wish":          "manager/internal/storage/internal/dircopy Wish",
-	"copy of an app, verdict":       "manager/internal/storage/internal/dircopy Verdict",
-	"copy of a directory, question": "manager/internal/storage/internal/dircopy question",
-	"copy of a directory, summary":  "manager/internal/storage/internal/dircopy summary",
-	"copy of a directory, journal":  "manager/internal/storage/internal/dircopy journal",
+	"copy of an app, wish":          "manager/internal/storage/dircopy Wish",
+	"copy of an app, verdict":       "manager/internal/storage/dircopy Verdict",
+	"copy of a directory, question": "manager/internal/storage/dircopy question",
+	"copy of a directory, summary":  "manager/internal/storage/dircopy summary",
+	"copy of a directory, journal":  "manager/internal/storage/dircopy journal",
 
-	"start of an instance": "manager/run Start",
+	"start of an instance": "manager/internal/app/run Start",
 	"event":                "policy/audit Event",
-	"notification":         "policy/notice Notice",
+	"notification":         "policy/audit/notice Notice",
 
 	"regent apply":            "cmd/regent applyResult",
 	"regent apps":             "policy/status AppList",
@@ -100,32 +100,32 @@ var messages = map[string]string{
 	"regent config show":      "cmd/regent printConfig()",
 	"regent cookie logins":    "cmd/regent listLogins()",
 	"regent cookie show":      "cmd/regent newCookieShow()",
-	"regent doctor":           "cmd/regent/doctor Report",
+	"regent doctor":           "cmd/regent/internal/doctor Report",
 	"regent logs":             "cmd/regent logPrinter()",
 	"regent node, app output": "cmd/regent appOutputPrinter()",
 	"regent nodes":            "policy/status NodeList",
 	"regent plan":             "policy/status Plan",
-	"regent rehearse":         "internal/policy/rehearsal Report",
+	"regent rehearse":         "policy/standby/rehearsal Report",
 	"regent status --check":   "cmd/regent checkStatus()",
 	"regent verify":           "cmd/regent verifyResult()",
 	"regent version":          "cmd/regent version",
 	"regent why":              "policy/status Why",
 
-	"file of a running node": "cmd/regent/nodefile File",
-	"file of the cookies":    "manager/internal/keys cookieFile",
-	"file of the demo's app": "cmd/regent/demo entry",
+	"file of a running node": "cmd/regent/internal/nodefile File",
+	"file of the cookies":    "manager/internal/node/keys cookieFile",
+	"file of the demo's app": "cmd/regent/internal/demo entry",
 	"file of the server":     "embedded marker",
-	"file of the state":      "manager/internal/datadir stateDoc",
-	"file of a unit's note":  "internal/policy/leaving Note",
+	"file of the state":      "manager/internal/node/datadir stateDoc",
+	"file of a unit's note":  "policy/appdata/leaving Note",
 
-	"warden of a candidate, input":  "manager/run/foreground message",
-	"warden of a candidate, output": "manager/run/foreground report",
-	"warden of a node, input":       "manager/run/warden update",
+	"warden of a candidate, input":  "manager/singleton/foreground message",
+	"warden of a candidate, output": "manager/singleton/foreground report",
+	"warden of a node, input":       "manager/internal/fence/warden update",
 
-	"from NATS, account":  "cmd/regent/doctor userOf()",
-	"from NATS, consumer": "manager/internal/keys consumerRequest",
-	"from NATS, query":    "manager/internal/keys apiQuery",
-	"from NATS, reply":    "manager/internal/keys apiReply",
+	"from NATS, account":  "cmd/regent/internal/doctor userOf()",
+	"from NATS, consumer": "manager/internal/node/keys consumerRequest",
+	"from NATS, query":    "manager/internal/node/keys apiQuery",
+	"from NATS, reply":    "manager/internal/node/keys apiReply",
 	"from NATS, greeting": "embedded readName()",
 	"from NATS, sender":   "bus/service identifySender()",
 }
@@ -149,7 +149,7 @@ func TestFrozenJSON(t *testing.T) {
 	r := loaded(t)
 	var product []file
 	for _, f := range r.files {
-		if !f.test && folderOf(f.pkg) != nil && f.pkg != "manager/internal/compose" { // that JSON is Docker's
+		if !f.test && folderOf(f.pkg) != nil && f.pkg != "manager/internal/resource/compose" { // that JSON is Docker's
 			product = append(product, f)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 func TestPartsOfTheMachineOwnTheirState(t *testing.T) {
 	imp := exportData(t, loaded(t).fset)
 	for _, part := range []string{"lease", "fitness", "crashes", "disk"} {
-		pkg, err := imp.Import(module + "/policy/internal/" + part)
+		pkg, err := imp.Import(module + "/policy/machine/internal/" + part)
 		if err != nil {
 			t.Fatal(err)
 		}

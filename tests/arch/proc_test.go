@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-const procinfo = "internal/procinfo"
+const procinfo = "internal/host/procinfo"
 
 // pathInProc matches a text that begins as a path in /proc, or that could be joined to one.
 var pathInProc = regexp.MustCompile(`^/proc(/\S*)?$`)

@@ -21,7 +21,7 @@ import (
 
 // pure matches the packages that make all of regent's decisions. Their
 // functions must depend only on their arguments.
-var pure = []string{"policy/...", "internal/calendar", "internal/slew"}
+var pure = []string{"policy/...", "internal/slew"}
 
 // purePackages lists the packages that match pure.
 func purePackages(t *testing.T) (found []string) {
@@ -74,8 +74,8 @@ func TestPolicyPackagesArePure(t *testing.T) {
 
 // pureFiles have the decisions of packages that also do I/O. Each is checked alone, so it can't call the rest of its package.
 var pureFiles = []string{
-	"manager/internal/unit/decide.go", "manager/internal/compose/decide.go", "manager/internal/keys/decide.go",
-	"manager/internal/link/decide.go", "manager/internal/link/address.go",
+	"manager/internal/resource/unit/decide.go", "manager/internal/resource/compose/decide.go", "manager/internal/node/keys/decide.go",
+	"manager/internal/node/link/decide.go", "manager/internal/node/link/address.go",
 }
 
 func TestFilesOfDecisionsArePure(t *testing.T) {
@@ -113,7 +113,7 @@ func exportData(t *testing.T, fset *token.FileSet) types.Importer {
 
 // exportFiles returns the export data of the pure packages and of everything that they import.
 var exportFiles = sync.OnceValues(func() (map[string]string, error) {
-	cmd := exec.Command("go", "list", "-export", "-deps", "-f", "{{.ImportPath}}={{.Export}}", "./policy/...", "./internal/policy/...")
+	cmd := exec.Command("go", "list", "-export", "-deps", "-f", "{{.ImportPath}}={{.Export}}", "./policy/...")
 	cmd.Dir = root
 	out, err := cmd.Output()
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok {

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/wait"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 const appCount = 1000

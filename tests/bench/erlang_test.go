@@ -14,9 +14,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/port"
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/port"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // erlang starts three nodes of Erlang/OTP. One app has three equal nodes. Many apps have them in order of priority,

@@ -12,9 +12,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/port"
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/port"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // etcd is a cluster of three members, with the default settings and without TLS.

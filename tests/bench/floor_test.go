@@ -14,10 +14,10 @@ import (
 
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/internal/async"
-	"github.com/regent/regent/internal/testkit/embeddedtest"
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/embeddedtest"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // leastFailovers times only the steps that no failover of commands can leave out, in a loop without any node:

@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/embeddedtest"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/embeddedtest"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // The delay and the memory must grow no faster than the number of jobs.

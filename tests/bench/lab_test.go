@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/leftover"
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/leftover"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // lab is a directory with the compiled programs that the benchmarks run.

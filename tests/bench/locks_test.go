@@ -22,9 +22,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/port"
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/port"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // docs/measurements.md and docs/dev/benchmarks.md name these figures.

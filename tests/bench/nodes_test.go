@@ -16,11 +16,11 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
 	protocol "github.com/regent/regent/policy/machine"
 	nodename "github.com/regent/regent/policy/node"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // Three hundred whole nodes don't fit on two cores. So the voters are real, and each client sends and

@@ -13,9 +13,9 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 
-	"github.com/regent/regent/internal/testkit/natstest"
 	"github.com/regent/regent/policy/candidate"
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/natstest"
 )
 
 // TestRunCosts measures the start and the standby of "regent run".

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/wait"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // In these faults the holder lives, and the nodes talk over eth0. The client comes over eth1 and a second switch, whose

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/promise"
-	"github.com/regent/regent/internal/testkit/wait"
+	"github.com/regent/regent/tests/kit/promise"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 var keepalived = flag.Bool("keepalived", false, "compare floating_ip with keepalived")

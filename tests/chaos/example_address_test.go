@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/promise"
-	"github.com/regent/regent/internal/testkit/wait"
+	"github.com/regent/regent/tests/kit/promise"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // addressHost prepares a host for the example, in its own /srv. The page is the host's number.

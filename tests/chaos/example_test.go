@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/wait"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // needForExample fails if the machine lacks something. A skip would hide that in CI.

@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/wait"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // apply replaces the whole nft table at once, so a partition is never half applied.

@@ -11,10 +11,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/tests/chaos/trace"
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 var lostTable = table{"short leases", []string{"cluster", newStart, "if the machine led the store, s", "healthy apps killed"}}

@@ -9,10 +9,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/tests/chaos/trace"
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 var pauseTable = table{"pauses", []string{"cluster", "whole network: survived, s", "killed by, s", "one machine: survived, s", "killed by, s"}}

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/regent/regent/internal/testkit/wait"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // appRows returns the faults of a second app, "bad". The app "one" and the nodes must not suffer.

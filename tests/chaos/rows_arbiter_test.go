@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/wait"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // arbiterLease is the lease of the recipe for two machines.

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/wait"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 const (

@@ -6,8 +6,8 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/chaos/trace"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // repeats is how often each loss of a host is measured.

@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/wait"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // networkRows returns the faults that cut links between hosts, drop frames or delay frames.

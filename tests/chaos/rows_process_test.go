@@ -6,8 +6,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/chaos/trace"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 var rankedPlan = plan{yaml: simply(ranked)}

@@ -9,9 +9,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/chaos/checkers"
 	"github.com/regent/regent/tests/chaos/trace"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // stallMax is the longest stall of the store that apps survive with default settings.

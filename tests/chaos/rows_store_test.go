@@ -15,9 +15,9 @@ import (
 	"github.com/google/uuid"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/tests/chaos/trace"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // storeRows returns the faults of the servers, of their data, and of the store itself.

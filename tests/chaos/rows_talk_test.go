@@ -13,10 +13,10 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/proc"
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/tests/chaos/trace"
 	"github.com/regent/regent/tests/internal/allwell"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // talkRows returns the faults that hit a node while other nodes call functions and spawn processes

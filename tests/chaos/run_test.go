@@ -12,11 +12,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/promise"
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/tests/chaos/checkers"
 	"github.com/regent/regent/tests/chaos/trace"
+	"github.com/regent/regent/tests/kit/promise"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // lease is the lease of nodes with embedded servers. The method bound returns how long the

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/promise"
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/promise"
 )
 
 var jobsFor = flag.Duration("jobs", 0, "TestJobsUnderFaults: for how long")

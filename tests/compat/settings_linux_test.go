@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 func lines(t *testing.T, file string) []string {

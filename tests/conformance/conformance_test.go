@@ -16,9 +16,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/leftover"
-	"github.com/regent/regent/internal/testkit/port"
 	"github.com/regent/regent/tests/internal/scenario"
+	"github.com/regent/regent/tests/kit/leftover"
+	"github.com/regent/regent/tests/kit/port"
 )
 
 var (

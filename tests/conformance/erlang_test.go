@@ -16,8 +16,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/scenario"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // erlang is the engine with real Erlang nodes.

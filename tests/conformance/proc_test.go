@@ -15,9 +15,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/internal/scenario"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // kind hides the differences between Erlang nodes and regent nodes.

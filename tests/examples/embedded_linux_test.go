@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // TestCounterSurvivesFailoverAndTakeover follows the steps in the README: start the nodes, kill -9 the

@@ -10,8 +10,8 @@ import (
 
 	"github.com/nats-io/jwt/v2"
 
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // account returns the configuration of a server whose clients all have one account with these limits.

@@ -17,8 +17,8 @@ import (
 	"github.com/nats-io/nats.go/micro"
 	"github.com/santhosh-tekuri/jsonschema/v6"
 
-	"github.com/regent/regent/internal/testkit/natstest"
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/natstest"
 )
 
 // api sends requests to a node as a plain NATS client. It validates the replies

@@ -15,8 +15,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // browser is one headless Chromium with one tab, driven by tests/internal/tools/browser. Its methods fail the test.

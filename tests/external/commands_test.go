@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/regent/regent/bus/service"
-	"github.com/regent/regent/cmd/regent/doctor"
 	"github.com/regent/regent/tests/internal/rig"
 )
 
@@ -68,7 +67,11 @@ func TestDoctorJSONMatchesTextOutput(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "", "node1")
 	out, errOut, code := w.run("doctor", "--json", "--config", w.File("cluster.yaml"), "--sname", "node1@lxw")
-	var r doctor.Report
+	var r struct {
+		Schema int
+		OK     bool
+		Checks []json.RawMessage
+	}
 	if err := json.Unmarshal([]byte(out), &r); err != nil || r.Schema != 1 || len(r.Checks) < 6 {
 		t.Fatalf("%v: %s%s", err, out, errOut)
 	}

@@ -12,12 +12,12 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/regent/regent/internal/testkit/natstest"
-	"github.com/regent/regent/internal/testkit/testcookie"
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/natstest"
+	"github.com/regent/regent/tests/kit/testcookie"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 var three = []string{"node1", "node2", "node3"}

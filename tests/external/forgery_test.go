@@ -11,9 +11,9 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/regent/regent/internal/testkit/natstest"
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/natstest"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // The server adds a header that says who has sent a request. A malicious client

@@ -13,9 +13,9 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/regent/regent/internal/testkit/wait"
-	"github.com/regent/regent/policy/notice"
+	"github.com/regent/regent/policy/audit/notice"
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // pager is a webhook.

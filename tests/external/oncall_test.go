@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 var scripted = flag.Bool("night", false, "run the scripted night; takes a minute")

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/wait"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // A person uses the page in a real browser. With -rewrite, the tests also make the pictures of the documentation.

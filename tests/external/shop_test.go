@@ -11,10 +11,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/regent/regent/internal/testkit/port"
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/port"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // shop is a cluster of three voters with a few apps, for the tests of the page, of "regent top" and of alerts.

@@ -20,13 +20,13 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/regent/regent/internal/testkit/port"
-	"github.com/regent/regent/internal/testkit/promise"
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
 	policyvoters "github.com/regent/regent/policy/voters"
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/port"
+	"github.com/regent/regent/tests/kit/promise"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 var long = flag.Bool("long", false, "try every kind of change of the voters")

@@ -12,12 +12,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/regent/regent/internal/testkit/port"
-	"github.com/regent/regent/internal/testkit/testcookie"
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/port"
+	"github.com/regent/regent/tests/kit/testcookie"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // voters is a test cluster with embedded NATS servers. The configuration says

@@ -8,9 +8,9 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // The unit and the project note their starts in /srv/web/notes/APP.starts, and exit with the status in APP.code.

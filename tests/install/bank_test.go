@@ -18,9 +18,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/policy/appdata"
-	"github.com/regent/regent/internal/testkit/wait"
+	"github.com/regent/regent/policy/appdata"
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 const (

@@ -5,7 +5,7 @@ package install
 import (
 	"testing"
 
-	"github.com/regent/regent/internal/testkit/wait"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // withBoundUnits is a fault for nginx.service on a. Units that ignore SIGTERM are bound to it, one through another.

@@ -11,8 +11,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/guide"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 var containerdStore = flag.Bool("containerd", false, "give Docker the containerd image store; needs a -root with a newer docker.io")

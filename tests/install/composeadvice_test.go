@@ -6,8 +6,8 @@ import (
 	"regexp"
 	"testing"
 
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // advice waits until a script prints a text that matches the pattern, and returns the groups of the pattern.

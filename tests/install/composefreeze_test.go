@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/regent/regent/internal/testkit/promise"
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/promise"
 )
 
 // frozenProjectFaults need a project like twoServices.

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/promise"
-	"github.com/regent/regent/internal/testkit/wait"
+	"github.com/regent/regent/tests/kit/promise"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // has reports whether a program has a living process on the machine. A stopped or frozen process counts,

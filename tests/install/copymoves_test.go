@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/wait"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 var copyRounds = flag.Int("copy-rounds", 0, "test copy_every with so many planned moves and power losses, and with slow links and disks")

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/regent/regent/internal/testkit/scope"
+	"github.com/regent/regent/tests/kit/scope"
 )
 
 // site is the app of docs/data.md. Its rows are the lines of one file.

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/guide"
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 func TestDisksThatCannotBeMounted(t *testing.T) {

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/policy/standby"
-	"github.com/regent/regent/internal/testkit/wait"
+	"github.com/regent/regent/policy/standby"
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // debianServices are the packages that generate something on each machine, or have the settings.

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/regent/regent/internal/testkit/wait"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // alone starts a node that is a cluster of its own. Each text is a file in /etc/systemd/system, and begins with its name.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/regent/regent/internal/testkit/wait"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 const oneshot = "[Service]\nType=oneshot\nRemainAfterExit=yes\n"

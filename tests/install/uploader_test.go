@@ -18,8 +18,8 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/async"
-	"github.com/regent/regent/internal/testkit/promise"
-	"github.com/regent/regent/internal/testkit/wait"
+	"github.com/regent/regent/tests/kit/promise"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // upload is a file or a row. Its content follows from its name, and can't be compressed.

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/testcookie"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/testcookie"
 )
 
 // The node ends its process, so it runs in a copy of the test program.

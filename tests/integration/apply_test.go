@@ -9,9 +9,9 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // TestApply takes apps through their whole life with "regent apply". They must start exactly as often as the command says.

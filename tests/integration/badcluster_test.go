@@ -8,11 +8,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/testcookie"
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/testcookie"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // beginThree starts some of the nodes of three.yaml.

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 const onTwoNodes = "lease: 70s\nservers: [node2@lxw]\nsync: {mandatory: [node1@lxw, node2@lxw], timeout: 60s}\n" +

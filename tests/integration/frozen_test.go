@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // newDisk mounts a file system of its own. freeze() stops all writes to it until thaw() or the end of the test.

@@ -7,11 +7,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/regent/regent/internal/testkit/scope"
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/guide"
 	"github.com/regent/regent/tests/internal/natscli"
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/scope"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // TestGuides follows the example at the top of each guide, on one cluster with the file of docs/install.md.

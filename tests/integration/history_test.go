@@ -9,11 +9,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // eventsOf returns the events of one type about a node, from the output of "regent events --json".

@@ -13,13 +13,13 @@ import (
 	"testing"
 
 	"github.com/regent/regent/bus/service"
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager"
-	"github.com/regent/regent/manager/run/samehost"
+	"github.com/regent/regent/manager/local/samehost"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/job"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // The tests trigger their runs, because a due time would take a minute.

@@ -8,10 +8,10 @@ import (
 	"regexp"
 	"testing"
 
-	"github.com/regent/regent/internal/testkit/leftover"
-	"github.com/regent/regent/internal/testkit/wait"
-	"github.com/regent/regent/manager/run/samehost"
+	"github.com/regent/regent/manager/local/samehost"
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/leftover"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // The end of a test kills the only node, so its warden can't reach the store.

@@ -10,9 +10,9 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 var threeVoters = []string{"node1@lxw", "node2@lxw", "node3@lxw"}

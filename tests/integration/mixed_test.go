@@ -11,11 +11,11 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/regent/regent/internal/testkit/testcookie"
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/testcookie"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // mixed is a cluster of three voters and node4. node4 has no server of its own, and is the best

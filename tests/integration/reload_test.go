@@ -13,10 +13,10 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/service"
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // announcer is an app that appends its node and its variable V to the file "starts".

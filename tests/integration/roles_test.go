@@ -8,11 +8,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/internal/roletable"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // TestRolesTable checks that each role can run exactly the commands listed in

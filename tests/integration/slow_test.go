@@ -12,12 +12,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // The store has no quorum at the time when the failover is due.

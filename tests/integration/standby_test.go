@@ -8,10 +8,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/regent/regent/internal/testkit/port"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/port"
 )
 
 // node1 lacks the program of the app, and node3 has no command for it. "regent

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // An operator looks at a cluster that loses one voter, and then its quorum.

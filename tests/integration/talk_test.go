@@ -14,8 +14,8 @@ import (
 	"github.com/creack/pty"
 
 	"github.com/regent/regent/bus/proc"
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // talkers starts a voter and a node without its own server.

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/appdata"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 )

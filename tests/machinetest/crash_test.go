@@ -5,11 +5,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/tests/kit/scope"
 )
 
 var often = policy.Restart{Max: 3, Within: 5 * time.Second, Backoff: 200 * time.Millisecond}

@@ -4,9 +4,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/tests/kit/scope"
 )
 
 func adopting(text string) machine.Remarked {

@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/tests/kit/scope"
 )
 
 func (c *cluster) outage(d time.Duration) { c.lost = true; c.run(d); c.lost = false }

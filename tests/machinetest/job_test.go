@@ -4,9 +4,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/tests/kit/scope"
 )
 
 // bootJob runs the job myapp with vip. The job is busy until the test says otherwise.

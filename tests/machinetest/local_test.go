@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/tests/kit/scope"
 )
 
 // refiledWithoutN3 makes myapp distributed by changing the config files, while n3 runs it and is cut

@@ -6,11 +6,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/policy/missed"
-	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/applying/missed"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/tests/kit/scope"
 )
 
 // versions has the settings of myapp on each node. They outlast a restart.

@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/policy/replica"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/voters/replica"
 )
 
 // A recovery loses the claim of n1, which is cut off and still has its lease. n2 reaches the recovered

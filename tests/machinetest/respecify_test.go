@@ -4,10 +4,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/tests/kit/scope"
 )
 
 // listed makes a cluster of n1, n2 and n3, with one app that has this list.

@@ -6,10 +6,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/tests/kit/scope"
 )
 
 // exitWith ends the command of an app with an exit status.

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/policy/appdata"
+	"github.com/regent/regent/policy/appdata"
 	"github.com/regent/regent/policy/machine"
 )
 

@@ -4,10 +4,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/policy/fault"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble/fault"
 )
 
 func TestAnAppThatKeepsCrashingIsNeverWell(t *testing.T) {

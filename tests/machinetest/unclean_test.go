@@ -5,10 +5,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/policy/requests"
-	"github.com/regent/regent/internal/testkit/scope"
+	"github.com/regent/regent/policy/access/requests"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/tests/kit/scope"
 )
 
 func withBlock(a *machine.AppConfig) { a.CleanupBlocks = true }

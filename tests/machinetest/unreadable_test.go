@@ -4,9 +4,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/tests/kit/scope"
 )
 
 // isolateServer cuts the node's own server off from the records. Another server still reaches them, and

@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/scope"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/tests/kit/scope"
 )
 
 // downFor runs the cluster for d. It returns for how long the app ran nowhere.

@@ -3,7 +3,7 @@ package model_test
 import (
 	"testing"
 
-	"github.com/regent/regent/internal/testkit/scope"
+	"github.com/regent/regent/tests/kit/scope"
 	"github.com/regent/regent/tests/model"
 	"github.com/regent/regent/tests/model/singleton"
 )

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/regent/regent/internal/testkit/scope"
+	"github.com/regent/regent/tests/kit/scope"
 	"github.com/regent/regent/tests/model"
 	"github.com/regent/regent/tests/model/witness"
 )

@@ -7,8 +7,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // supervised runs three peers. Like systemd with Restart=always, a loop starts the line in the file unitN again and again.

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/port"
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/port"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 func TestFrozenWorkerIsReplaced(t *testing.T) {

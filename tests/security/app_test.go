@@ -15,8 +15,8 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/nats-io/nkeys"
 
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // attacker is a malicious app with an ordinary app login.

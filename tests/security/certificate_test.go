@@ -13,9 +13,9 @@ import (
 
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/embedded"
-	"github.com/regent/regent/internal/testkit/embeddedtest"
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy/access"
+	"github.com/regent/regent/tests/kit/embeddedtest"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // startVoter starts one server of a three-server cluster. It also returns the

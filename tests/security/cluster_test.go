@@ -10,11 +10,11 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/bus/cred"
-	"github.com/regent/regent/internal/testkit/port"
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/port"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // cluster has three nodes, each with a server. myapp runs on the first node.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/embedded"
-	"github.com/regent/regent/internal/testkit/embeddedtest"
+	"github.com/regent/regent/tests/kit/embeddedtest"
 )
 
 // A server shows its certificate to anybody who connects. An attacker can test

@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"github.com/regent/regent/bus/cred"
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // rawClient speaks the NATS protocol itself, because the client library refuses to send malformed

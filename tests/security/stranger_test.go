@@ -16,9 +16,9 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/regent/regent/internal/testkit/embeddedtest"
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/embeddedtest"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // TestStrangersDoNotFillTheLog: somebody without a cookie connects to both ports again and again,

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/appdata"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/machine"
 )

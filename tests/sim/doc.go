@@ -11,7 +11,7 @@
 //	make sim                                             a long run: -seeds -hours -duration -from
 //	make teeth                                           does it notice broken protocols?
 //
-// Only the state machine (policy/machine) and the rules (such as internal/policy/appdata) are real; copier.go replaces
+// Only the state machine (policy/machine) and the rules (such as policy/appdata) are real; copier.go replaces
 // the I/O of package storage. The simulation assumes what docs/dev/protocol.md
 // assumes: the store is linearizable per key, the rates of clocks differ by at most one in a thousand,
 // a killed process is gone within Lease.Kill, and a timer fires at most Lease.Late late. Everything

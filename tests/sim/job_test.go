@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"testing"
 
-	"github.com/regent/regent/internal/testkit/scope"
+	"github.com/regent/regent/tests/kit/scope"
 )
 
 // TestJobsFollow simulates the seeds that have a group, and makes its last member a job.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/regent/regent/internal/testkit/scope"
+	"github.com/regent/regent/tests/kit/scope"
 )
 
 func withCopies(seed uint64) *Knobs {

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/scope"
+	"github.com/regent/regent/tests/kit/scope"
 )
 
 // withKeptCopies has short storms, because each calm tries only one move.

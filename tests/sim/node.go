@@ -477,7 +477,7 @@ func (w *World) prove(a *simNode, rec policy.SessionRecord) {
 	})
 }
 
-// processesGone simulates package manager/run/samehost. It reports true only if the node process and all
+// processesGone simulates package manager/local/samehost. It reports true only if the node process and all
 // its app processes are gone. If the node process is dead, processesGone kills the app processes, unless
 // the warden still has time to kill them.
 func (w *World) processesGone(a *simNode, rec policy.SessionRecord) (gone bool) {

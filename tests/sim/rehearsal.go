@@ -4,14 +4,14 @@ import (
 	"slices"
 	"time"
 
-	"github.com/regent/regent/internal/policy/rehearsal"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/standby/rehearsal"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/sim/checkers"
 )
 
-// With Knobs.Rehearsals, nodes lead rehearsals as manager/internal/standbys does. In a storm they begin at any time and on any
+// With Knobs.Rehearsals, nodes lead rehearsals as manager/internal/app/standbys does. In a storm they begin at any time and on any
 // standby, and may be abandoned at each step. Each calm ends with rehearsals that have one mishap at most, so their result is known.
 //
 //	R1  no node asks for an app that it knows it can't run

@@ -3,7 +3,7 @@ package sim
 import (
 	"testing"
 
-	"github.com/regent/regent/internal/testkit/scope"
+	"github.com/regent/regent/tests/kit/scope"
 )
 
 // withRehearsals also makes a job of the last member of every second group.

@@ -3,7 +3,7 @@ package sim
 import (
 	"testing"
 
-	"github.com/regent/regent/internal/testkit/scope"
+	"github.com/regent/regent/tests/kit/scope"
 )
 
 // withSettings lets regent keep the copies in every third seed. Those apps have the check "eligible".

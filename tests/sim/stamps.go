@@ -1,8 +1,8 @@
 package sim
 
 import (
-	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/appdata"
 	"github.com/regent/regent/policy/machine"
 )
 

@@ -3,7 +3,7 @@ package sim
 import (
 	"testing"
 
-	"github.com/regent/regent/internal/testkit/scope"
+	"github.com/regent/regent/tests/kit/scope"
 )
 
 func withStrandedState(seed uint64) *Knobs {

@@ -1,8 +1,8 @@
 package sim
 
-// dataTooth is a bug in internal/policy/appdata, which the simulation of the directories must notice.
+// dataTooth is a bug in policy/appdata, which the simulation of the directories must notice.
 func dataTooth(name, file, old, broken string) tooth {
-	return tooth{name: "data: " + name, by: "TestDataIsNeitherLostNorRefused", pkg: "tests/sim/data", edits: []edit{{"internal/policy/appdata/" + file, old, broken}}}
+	return tooth{name: "data: " + name, by: "TestDataIsNeitherLostNorRefused", pkg: "tests/sim/data", edits: []edit{{"policy/appdata/" + file, old, broken}}}
 }
 
 // writesTooth is such a bug that only a count of the writes can show.
@@ -54,13 +54,13 @@ var dataTeeth = []tooth{
 	dataTooth("an empty node makes the first start", "report.go", "case r.Blank == 0, p.State == Fit:", "case true:"),
 	dataTooth("without a record, old data passes", "report.go", "if p.Outdates(r) {", "if false {"),
 	{name: "data: a start ignores the reserved number", by: "TestTheNextStartOutdatesAStampWithoutARecord", pkg: "manager/internal/storage", edits: []edit{
-		{"internal/policy/appdata/rule.go", "min(r.Reserved, policy.EpochMax/2)", "0"},
+		{"policy/appdata/rule.go", "min(r.Reserved, policy.EpochMax/2)", "0"},
 	}},
 	{name: "data: a node without the key takes the app", by: "TestAllNodesOrNoneNameTheData", pkg: "cmd/regent", edits: []edit{
 		{inMachine + "data.go", "case !a.HasData && !m.othersNameData(a),", "case !a.HasData,"},
 	}},
 	{name: "data: a node without the key starts after a failover", by: "TestNoFailoverToANodeThatDoesNotNameTheData", pkg: "cmd/regent", edits: []edit{
-		{"internal/policy/appdata/rule.go", "!last.Mount && last.Node != self && r.Accepted != self", "!last.Mount && false"},
+		{"policy/appdata/rule.go", "!last.Mount && last.Node != self && r.Accepted != self", "!last.Mount && false"},
 	}},
 	{name: "data: a new owner trusts its read", by: "TestAnOldAnswerOfTheStoreStampsNothing", pkg: "manager/internal/storage", edits: []edit{
 		{"manager/internal/storage/owner.go", "return e.Since == e.Start", "return false"},

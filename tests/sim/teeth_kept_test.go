@@ -2,8 +2,8 @@ package sim
 
 const (
 	fileCopies  = inMachine + "copies.go"
-	fileInstant = "internal/policy/appdata/instant.go"
-	fileDescent = "internal/policy/appdata/descent.go"
+	fileInstant = "policy/appdata/instant.go"
+	fileDescent = "policy/appdata/descent.go"
 )
 
 // keptTooth is a bug in the rules for the key "copy_every", which the main simulation must notice.
@@ -24,10 +24,10 @@ var keptTeeth = []tooth{
 	keptTooth("a database waits on an instant", "C6|I5|I6", edit{fileInstant, "(c.Waits || !r.Instant)", "true"}),
 	keptTooth("a blurred copy keeps a database from an instant", "C6|I5|I6", edit{fileCopies, "waits != k.waitsOn(n) {", "false {"}),
 	keptTooth("a database gives its instant up", "C8", edit{fileInstant, "return own.Instant &&", "return false &&"}),
-	keptTooth("a copy gets the stamp of its end", "loss|C3", edit{"internal/policy/appdata/offer.go", "\t\t\te.Final = 0", "\t\t\te = end[i]"}),
+	keptTooth("a copy gets the stamp of its end", "loss|C3", edit{"policy/appdata/offer.go", "\t\t\te.Final = 0", "\t\t\te = end[i]"}),
 	keptTooth("the release waits for no copy", "C4|I5|I6", edit{inMachine + "owner.go", " || a.awaitsLastCopy()", ""}),
 	keptTooth("the stop waits for no copy", "C5", edit{fileCopies, "return k.head.move.HoldsStop() &&", "return false &&"}),
-	keptTooth("the best standby trails a worse one", "C7", edit{"internal/policy/appdata/standby.go", "source.Trails = ", "source.Trails = false && "}),
+	keptTooth("the best standby trails a worse one", "C7", edit{"policy/appdata/standby.go", "source.Trails = ", "source.Trails = false && "}),
 	moveTooth("consent: a resume does not ask", "TestAResumeAsksBeforeItLosesData", edit{inMachine + "order.go", "return m.refuseResume(c)", "return nil"}),
 	moveTooth("consent: an undrain does not ask", "TestAnUndrainAsksBeforeItLosesData", edit{inMachine + "order.go", ", m.refuseUndrain(c))", ")"}),
 	moveTooth("consent: a silent owner counts as running", "TestAResumeAsksWhileTheLeaseOfASilentHolderLives", edit{inMachine + "consent.go", `m.liveOwner(a) == ""`, "!m.live(a.rec.Owner)"}),

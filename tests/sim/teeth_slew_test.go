@@ -1,16 +1,16 @@
 package sim
 
-const fileLeaseClock = "manager/internal/leaseclock/clock_linux.go"
+const fileLeaseClock = "internal/host/leaseclock/clock_linux.go"
 
 // slewTeeth trust a clock whose speed a time service can change.
 var slewTeeth = []tooth{
 	{name: "slew: timers allow only for the length of a tick", pkg: "tests/sim", by: "TestLeaseIsSafeUnderAnySlew", edits: []edit{
 		{"internal/slew/slew.go", "MaxPercent = 23", "MaxPercent = 10"},
 	}},
-	{name: "slew: leases use CLOCK_BOOTTIME", pkg: "manager/internal/leaseclock", by: "TestClockCountsSuspendsButNoSlew", edits: []edit{
+	{name: "slew: leases use CLOCK_BOOTTIME", pkg: "internal/host/leaseclock", by: "TestClockCountsSuspendsButNoSlew", edits: []edit{
 		{fileLeaseClock, "c.read(unix.CLOCK_MONOTONIC_RAW) + known", "boot"},
 	}},
-	{name: "slew: leases miss a suspend", pkg: "manager/internal/leaseclock", by: "TestClockCountsSuspendsButNoSlew", edits: []edit{
+	{name: "slew: leases miss a suspend", pkg: "internal/host/leaseclock", by: "TestClockCountsSuspendsButNoSlew", edits: []edit{
 		{fileLeaseClock, "_RAW) + known", "_RAW)"},
 	}},
 	{name: "slew: the server knows the age of the bucket", pkg: "tests/sim/singleton", by: "TestFastServerCausesNoSecondCopy", edits: []edit{

@@ -18,6 +18,6 @@ var strandedTeeth = []tooth{
 		{inMachine + "stranded.go", " && !a.rec.Stranded.Accepted", ""},
 	}},
 	{name: "stranded: the list chooses the first data", pkg: "tests/machinetest", by: "TestTheListDoesNotChooseTheFirstData", edits: []edit{
-		{"internal/policy/appdata/report.go", "state == Fit && r.First.Known", "false"},
+		{"policy/appdata/report.go", "state == Fit && r.First.Known", "false"},
 	}},
 }

@@ -223,18 +223,18 @@ func (tt *tooth) overlay(t *testing.T) string {
 
 const (
 	inMachine         = "policy/machine/"
-	inParts           = "policy/internal/"
+	inParts           = "policy/machine/internal/"
 	fileChecker       = "tests/sim/checkers/checker.go"
 	fileInstances     = "tests/sim/checkers/instances.go"
 	fileRecord        = "policy/record.go"
 	fileSpec          = "policy/spec.go"
-	fileProof         = "policy/proof/warden.go"
-	fileWatch         = "manager/run/warden/warden_linux.go"
-	fileProve         = "manager/run/samehost/node_killed_linux.go"
+	fileProof         = "policy/fence/proof/warden.go"
+	fileWatch         = "manager/internal/fence/warden/warden_linux.go"
+	fileProve         = "manager/local/samehost/node_killed_linux.go"
 	fileCAS           = "kv/cas.go"
 	fileKVBucket      = "kv/bucket.go"
 	fileKVView        = "kv/watch.go"
-	fileDisk          = "internal/disk/disk.go"
+	fileDisk          = "internal/host/disk/disk.go"
 	fileServerOptions = "embedded/options.go"
 	fileStore         = "tests/sim/store.go"
 	fileWarden        = "tests/sim/warden.go"
@@ -461,13 +461,13 @@ var packageTeeth = []tooth{
 	{name: "a job does not learn that somebody else has mounted its disk", pkg: "tests/machinetest", by: "TestForeignMountBarsTheRunsOfAJob", edits: []edit{
 		{inMachine + "agenda.go", " || m.followsMountBar(a)", ""},
 	}},
-	{name: "a job runs while somebody else has mounted its disk", pkg: "manager/internal/jobs", by: "TestNoRunStartsWhileSomebodyElseHasItsDisk", edits: []edit{
+	{name: "a job runs while somebody else has mounted its disk", pkg: "manager/internal/app/jobs", by: "TestNoRunStartsWhileSomebodyElseHasItsDisk", edits: []edit{
 		{"policy/job/timer.go", `!f.Held && f.Bar == ""`, "!f.Held"},
 	}},
 	{name: "an app starts beside the unit that a node takes over", pkg: "tests/machinetest", by: "TestNoStartBesideAnEarlierCopy", edits: []edit{
 		{inMachine + "remark.go", "return (isAdopting(r) || r.Kind == status.RemarkStray) && ", "return false && "},
 	}},
-	{name: "package manager: the state file is not synced", pkg: "internal/disk", by: "TestFileIsSynced", edits: []edit{
+	{name: "package manager: the state file is not synced", pkg: "internal/host/disk", by: "TestFileIsSynced", edits: []edit{
 		{fileDisk, "err = file.Sync()", "err = nil"},
 	}},
 	{name: "a node uses the time for cleanups while its apps live", pkg: "policy/machine", by: "TestNodeGetsNoTimeForACleanupThatHasNotBegun", edits: []edit{
@@ -522,8 +522,8 @@ var packageTeeth = []tooth{
 	{name: "cleanups: a hang counts as time for cleanups", pkg: "policy/machine", by: "TestShortHangsLeaveTheTimeForCleanups", edits: []edit{
 		{inMachine + "frost.go", "runKilled, r.detached)", "runKilled, r.goneAt != 0)"},
 	}},
-	{name: "cleanups: a member's cleanup waits for its turn inside the node", pkg: "manager/run/osproc", by: "TestCleanupIsDetachedBeforeItsTurn", edits: []edit{
-		{"manager/run/osproc/cleanup_linux.go", "options.GroupsFile = c.GroupsFile", "samehost.AwaitEnd(c.GroupsFile, c.Order.After, c.Order.Wait)"},
+	{name: "cleanups: a member's cleanup waits for its turn inside the node", pkg: "manager/internal/app/osproc", by: "TestCleanupIsDetachedBeforeItsTurn", edits: []edit{
+		{"manager/internal/app/osproc/cleanup_linux.go", "options.GroupsFile = c.GroupsFile", "samehost.AwaitEnd(c.GroupsFile, c.Order.After, c.Order.Wait)"},
 	}},
 	{name: "package machine: an alarm for a later claim", pkg: "policy/machine", by: "TestNoAlarmForALaterClaim", edits: []edit{
 		{inMachine + "alarm.go", "case ab.Run >= rec.Owner.Epoch:", "case ab.Run > rec.High:"},
@@ -633,38 +633,38 @@ var packageTeeth = []tooth{
 	{name: "package sim: released before the app is gone, by orders", pkg: "tests/sim", by: "TestClusterSettlesAfterIncidentsInAnyOrder", edits: []edit{
 		{inMachine + "owner.go", "\tcase a.run != nil:\n", "\tcase a.run != nil && !a.run.stopping():\n"},
 	}},
-	{name: "package samehost: proved by the pid of the node alone", pkg: "manager/run/samehost", by: "TestUnrecognizedMembersAreNeitherKilledNorGone", edits: []edit{
+	{name: "package samehost: proved by the pid of the node alone", pkg: "manager/local/samehost", by: "TestUnrecognizedMembersAreNeitherKilledNorGone", edits: []edit{
 		{fileProve, "return len(living(f.apps())) == 0", "return true"},
 	}},
-	{name: "package samehost: another PID namespace is the same host", pkg: "manager/run/samehost", by: "TestNoProof", edits: []edit{
+	{name: "package samehost: another PID namespace is the same host", pkg: "manager/local/samehost", by: "TestNoProof", edits: []edit{
 		{fileProve, "case rec.Host != here:", "case rec.Host.BootID != here.BootID:"},
 	}},
-	{name: "package warden: the node process is left alive", pkg: "manager/run/warden", by: "TestWardenKillsANodeThatHangs", edits: []edit{
+	{name: "package warden: the node process is left alive", pkg: "manager/internal/fence/warden", by: "TestWardenKillsANodeThatHangs", edits: []edit{
 		{fileProve, "\t\t\t\tsignalNode(pidfd, unix.SIGKILL)\n", ""},
 	}},
-	{name: "package warden: the groups are not killed", pkg: "manager/run/warden", by: "TestWardenKillsTheAppsOfAKilledNode", edits: []edit{
+	{name: "package warden: the groups are not killed", pkg: "manager/internal/fence/warden", by: "TestWardenKillsTheAppsOfAKilledNode", edits: []edit{
 		{fileProve, "\t\t\t\tt.Group.kill()\n", ""},
 	}},
-	{name: "package warden: certified before the groups are gone", pkg: "manager/run/warden", by: "TestWardenKillsTheAppsOfAKilledNode", edits: []edit{
+	{name: "package warden: certified before the groups are gone", pkg: "manager/internal/fence/warden", by: "TestWardenKillsTheAppsOfAKilledNode", edits: []edit{
 		{fileProve, "|| g.gone(&t))\n", "|| g.gone(&t)) || true\n"},
 		{fileProve, "\t\t\t\tt.Group.kill()\n", ""},
 	}},
-	{name: "package warden: a group is not entered", pkg: "manager/run/warden", by: "TestWardenKillsTheAppsOfAKilledNode", edits: []edit{
+	{name: "package warden: a group is not entered", pkg: "manager/internal/fence/warden", by: "TestWardenKillsTheAppsOfAKilledNode", edits: []edit{
 		{fileWatch, "w.known.Add(g)", "_ = g"},
 	}},
-	{name: "package warden: the deadline is not watched", pkg: "manager/run/warden", by: "TestWardenKillsANodeThatHangs", edits: []edit{
+	{name: "package warden: the deadline is not watched", pkg: "manager/internal/fence/warden", by: "TestWardenKillsANodeThatHangs", edits: []edit{
 		{fileWatch, "\tw.known.Arm(u.KillNodeAt)\n", ""},
 	}},
-	{name: "package proof: a successor certifies what it was not told", pkg: "policy/proof", by: "TestVerdicts", edits: []edit{
+	{name: "package proof: a successor certifies what it was not told", pkg: "policy/fence/proof", by: "TestVerdicts", edits: []edit{
 		{fileProof, "\t\tif !v.complete {\n", "\t\tif v.Process == \"\" {\n"},
 	}},
-	{name: "package proof: certified by name", pkg: "policy/proof", by: "TestMarkDead", edits: []edit{
+	{name: "package proof: certified by name", pkg: "policy/fence/proof", by: "TestMarkDead", edits: []edit{
 		{fileProof, "rec == nil || rec.Process != l.Process ||", "rec == nil ||"},
 	}},
-	{name: "package proof: certified by a plain put", pkg: "policy/proof", by: "TestMarkDead", edits: []edit{
+	{name: "package proof: certified by a plain put", pkg: "policy/fence/proof", by: "TestMarkDead", edits: []edit{
 		{fileProof, ", Expect: c.Rev}", "}"},
 	}},
-	{name: "package agent: all claims are sent at once", pkg: "manager/agent", by: "TestManyClaimsDoNotCostTheLease", edits: []edit{
+	{name: "package agent: all claims are sent at once", pkg: "manager/internal/node/agent", by: "TestManyClaimsDoNotCostTheLease", edits: []edit{
 		{inMachine + "throttle.go", "roomMin, roomMax = 2, 512", "roomMin, roomMax = 1 << 20, 1 << 20"},
 	}},
 	{name: "package machine: a status shares what changes", pkg: "policy/machine", by: "TestStatusFuncIgnoresLaterChanges", edits: []edit{
@@ -817,8 +817,8 @@ var packageTeeth = []tooth{
 	{name: "stuck: the process counts as gone", pkg: "policy/machine", by: "TestStuckProcess", edits: []edit{
 		{inMachine + "stuck.go", "m.markChanged()", "m.runEnded(in.Run, runEnd{})"},
 	}},
-	{name: "stuck: the watchdog is fed after the deadline", pkg: "policy/proof", by: "TestResetComesBeforeTheLeaseEnds", edits: []edit{
-		{"policy/proof/watchdog.go", "now < deadline", "true"},
+	{name: "stuck: the watchdog is fed after the deadline", pkg: "policy/fence/proof", by: "TestResetComesBeforeTheLeaseEnds", edits: []edit{
+		{"policy/fence/proof/watchdog.go", "now < deadline", "true"},
 	}},
 	{name: "commands: no answer after a cut", pkg: "tests/machinetest", by: "TestWrittenCommandIsAnsweredAfterACut", edits: []edit{
 		{inMachine + "call.go", "m.missesResult(c)", "false"},
@@ -841,10 +841,10 @@ var packageTeeth = []tooth{
 	{name: "recovery: a server can join during a rescue", pkg: "policy/voters", by: "TestRescueOfAPairNeedsAllDataAndNoOtherServer", edits: []edit{
 		{"policy/voters/step.go", "case len(s.Up) > 1:", "case false:"},
 	}},
-	{name: "handover: a state reaches later epochs", pkg: "manager/internal/handover", by: "TestStateSkipsNoEpoch", edits: []edit{
+	{name: "handover: a state reaches later epochs", pkg: "manager/internal/app/handover", by: "TestStateSkipsNoEpoch", edits: []edit{
 		{"policy/handover.go", "epoch != h.Epoch+1", "epoch <= h.Epoch"},
 	}},
-	{name: "handover: a state is published before the release", pkg: "manager/internal/handover", by: "TestStateOfAnEarlierInstanceOfTheEpochIsNeverPublished", edits: []edit{
+	{name: "handover: a state is published before the release", pkg: "manager/internal/app/handover", by: "TestStateOfAnEarlierInstanceOfTheEpochIsNeverPublished", edits: []edit{
 		{"policy/handover.go", " && rec.App.Owner.Empty()", ""},
 	}},
 	{name: "package kv: garbage in the identity makes another bucket", pkg: "kv", by: "TestDamagedIdentityIsRepaired", edits: []edit{

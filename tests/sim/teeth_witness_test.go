@@ -59,7 +59,7 @@ var witnessTeeth = []tooth{
 	{name: "rest: it never ends", pkg: "tests/machinetest", by: "TestRestEndsInTimeForAStall", edits: []edit{
 		{inParts + "lease/rest.go", "t.Grace / restShare", "t.Grace"},
 	}},
-	{name: "rest: pulses outlast the wait of an older node", pkg: "policy/internal/lease", by: "TestPulsesEndInTimeForOlderNodes", edits: []edit{
+	{name: "rest: pulses outlast the wait of an older node", pkg: "policy/machine/internal/lease", by: "TestPulsesEndInTimeForOlderNodes", edits: []edit{
 		{inParts + "lease/rest.go", "if !l.allNew {", "if false {"},
 	}},
 	{name: "rest: it needs no consent", pkg: "tests/machinetest", by: "TestRestNeedsEveryConsent", edits: []edit{
@@ -80,7 +80,7 @@ var witnessTeeth = []tooth{
 	{name: "short: the node needs no answers", by: `I[12489]|sleep`, edits: []edit{
 		{inParts + "lease/short.go", "if len(s.needed) == 0 {", "if true {"},
 	}},
-	{name: "short: an unanswered write takes the promise back", pkg: "policy/internal/lease", by: "TestOnlyAnAcknowledgedWriteEndsTheShortLease", edits: []edit{
+	{name: "short: an unanswered write takes the promise back", pkg: "policy/machine/internal/lease", by: "TestOnlyAnAcknowledgedWriteEndsTheShortLease", edits: []edit{
 		{inParts + "lease/short.go", "s.needed.with(paired)", "s.needed.only(paired)"},
 	}},
 	{name: "short: it is promised under a far deadline", pkg: "tests/machinetest", by: "TestShortLeaseBeginsAfterTheLongOne", edits: []edit{

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/fence/proof"
 	"github.com/regent/regent/policy/machine"
-	"github.com/regent/regent/policy/proof"
 	"github.com/regent/regent/tests/sim/checkers"
 )
 

@@ -8,11 +8,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/regent/regent/internal/testkit/promise"
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy/job"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/promise"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 func knowsJobs(r rig.Released) bool { return slices.Index(rig.Releases, r) >= 3 }

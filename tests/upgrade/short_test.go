@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // Two new voters have a short lease, which the third one does not know. The long lease must hold until it is upgraded.

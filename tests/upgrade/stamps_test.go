@@ -8,10 +8,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/regent/regent/internal/testkit/promise"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/promise"
 )
 
 // The voter runs no app, so that the other two can restart.

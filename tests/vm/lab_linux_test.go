@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/promise"
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/promise"
 )
 
 // network is one of the lab's three networks. In network N, the machines a and b and the arbiter c have 10.0.N.1, .2 and .3.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/regent/regent/internal/testkit/promise"
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/promise"
 )
 
 // rowWriter adds rows to a file, and acknowledges each after its sync.

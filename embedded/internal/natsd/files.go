@@ -16,7 +16,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 
 	"github.com/regent/regent/bus/cred"
-	"github.com/regent/regent/internal/disk"
+	"github.com/regent/regent/internal/host/disk"
 )
 
 // Files are the files of JetStream. Change them only while JetStream is off.

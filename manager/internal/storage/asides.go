@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/async"
-	"github.com/regent/regent/internal/policy/appdata"
-	"github.com/regent/regent/manager/internal/storage/internal/dircopy"
+	"github.com/regent/regent/manager/internal/storage/dircopy"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/appdata"
 )
 
 // ErrNoAside is wrapped by RemoveAside if the node has no such directory.

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/policy/appdata"
-	"github.com/regent/regent/internal/testkit/fsclock"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/appdata"
+	"github.com/regent/regent/tests/kit/fsclock"
 )
 
 func (h *host) look() appdata.Report { return h.Look(h.site.t.Context(), h.site.stored.Record, h.dirs) }

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
-	"github.com/regent/regent/internal/policy/appdata"
+	"github.com/regent/regent/policy/appdata"
 )
 
 func TestACommitThatCannotBeCompletedLeavesRoomForANewCopy(t *testing.T) {

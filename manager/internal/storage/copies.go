@@ -13,10 +13,10 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/regent/regent/internal/async"
-	"github.com/regent/regent/internal/policy/appdata"
-	"github.com/regent/regent/manager/internal/storage/internal/dircopy"
-	"github.com/regent/regent/manager/internal/storage/internal/stream"
+	"github.com/regent/regent/manager/internal/storage/dircopy"
+	"github.com/regent/regent/manager/internal/storage/stream"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/appdata"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
 )

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/async"
-	"github.com/regent/regent/internal/policy/appdata"
-	"github.com/regent/regent/manager/internal/storage/internal/dircopy"
+	"github.com/regent/regent/manager/internal/storage/dircopy"
+	"github.com/regent/regent/policy/appdata"
 )
 
 const (

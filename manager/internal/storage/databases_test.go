@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/regent/regent/internal/policy/appdata"
-	"github.com/regent/regent/manager/internal/storage/internal/dircopy"
+	"github.com/regent/regent/manager/internal/storage/dircopy"
+	"github.com/regent/regent/policy/appdata"
 )
 
 func TestAPatternThatMatchesADatabaseIsRefusedAndOverruled(t *testing.T) {

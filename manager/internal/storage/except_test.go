@@ -7,8 +7,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/regent/regent/internal/policy/appdata"
-	"github.com/regent/regent/manager/internal/storage/internal/dircopy"
+	"github.com/regent/regent/manager/internal/storage/dircopy"
+	"github.com/regent/regent/policy/appdata"
 )
 
 func exceptOf(t *testing.T, texts ...string) appdata.Except {

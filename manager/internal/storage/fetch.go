@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/async"
-	"github.com/regent/regent/internal/policy/appdata"
-	"github.com/regent/regent/manager/internal/storage/internal/dircopy"
+	"github.com/regent/regent/manager/internal/storage/dircopy"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/appdata"
 )
 
 // attempt is the standby's end of one copy.

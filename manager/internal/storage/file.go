@@ -13,8 +13,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/appdata"
 )
 
 // This file reads and writes the stamp in a directory. The directory belongs to the app, which may put anything in

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/regent/regent/internal/policy/appdata"
+	"github.com/regent/regent/policy/appdata"
 )
 
 func deviceOf(dir fs.FileInfo) uint64 { return dir.Sys().(*syscall.Stat_t).Dev }

@@ -7,8 +7,8 @@ import (
 	"os"
 	"time"
 
-	"github.com/regent/regent/internal/disk"
-	"github.com/regent/regent/internal/policy/appdata"
+	"github.com/regent/regent/internal/host/disk"
+	"github.com/regent/regent/policy/appdata"
 )
 
 func deviceOf(fs.FileInfo) uint64 { return 0 }

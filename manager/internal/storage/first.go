@@ -14,10 +14,10 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/regent/regent/internal/disk"
-	"github.com/regent/regent/internal/policy/appdata"
-	"github.com/regent/regent/internal/policy/trap"
+	"github.com/regent/regent/internal/host/disk"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/appdata"
+	"github.com/regent/regent/policy/appdata/trap"
 )
 
 // These limits keep a count at about a second on a cold disk.

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/regent/regent/internal/policy/appdata"
+	"github.com/regent/regent/policy/appdata"
 )
 
 // A node repeats a glance as long as it runs, so these limits keep it at a few milliseconds.

@@ -11,8 +11,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/regent/regent/internal/disk"
-	"github.com/regent/regent/internal/policy/appdata"
+	"github.com/regent/regent/internal/host/disk"
+	"github.com/regent/regent/policy/appdata"
 )
 
 // namesAtOnce lets the search end in time in a huge directory.

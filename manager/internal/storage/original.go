@@ -4,8 +4,8 @@ import (
 	"os"
 	"time"
 
-	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/appdata"
 )
 
 // Is a directory the one that the owner writes to, or a copy with the newest stamp? Each stamp names its own file, and a copy is

@@ -15,9 +15,9 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/regent/regent/internal/async"
-	"github.com/regent/regent/internal/policy/appdata"
-	"github.com/regent/regent/manager/run"
+	"github.com/regent/regent/manager/internal/app/run"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/appdata"
 )
 
 // owner is one app that this node has started.

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/async"
-	"github.com/regent/regent/internal/policy/appdata"
-	"github.com/regent/regent/manager/run"
+	"github.com/regent/regent/manager/internal/app/run"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/appdata"
 )
 
 // tick waits until the owner has looked at its directories.

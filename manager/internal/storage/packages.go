@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/async"
-	"github.com/regent/regent/internal/disk"
-	"github.com/regent/regent/internal/policy/appdata"
-	"github.com/regent/regent/internal/procinfo"
+	"github.com/regent/regent/internal/host/disk"
+	"github.com/regent/regent/internal/host/procinfo"
+	"github.com/regent/regent/policy/appdata"
 )
 
 // packages are the package managers of a machine.

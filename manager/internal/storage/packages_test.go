@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/policy/appdata"
-	"github.com/regent/regent/internal/testkit/bubble"
+	"github.com/regent/regent/policy/appdata"
+	"github.com/regent/regent/tests/kit/bubble"
 )
 
 // withPackage returns a machine whose package has a conffile in conf, a plain file in www, and only the directory db.

@@ -6,7 +6,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/regent/regent/internal/procinfo"
+	"github.com/regent/regent/internal/host/procinfo"
 )
 
 // usualTypes saves most looks at a copy from reading the list of all mounts.

@@ -5,7 +5,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/regent/regent/internal/procinfo"
+	"github.com/regent/regent/internal/host/procinfo"
 )
 
 func TestNetworkFileSystemsAreRecognized(t *testing.T) {

@@ -16,11 +16,11 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"github.com/regent/regent/internal/policy/appdata"
-	"github.com/regent/regent/internal/testkit/bubble"
-	"github.com/regent/regent/manager/internal/storage/internal/dircopy"
+	"github.com/regent/regent/manager/internal/storage/dircopy"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/appdata"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/tests/kit/bubble"
 )
 
 var finalStamp = appdata.Entry{Stamp: appdata.Stamp{ID: "id", Node: "a@h", Since: 1, Start: 1, Age: policy.Duration(time.Second), Time: 1, Final: 1}}

@@ -21,12 +21,12 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/async"
-	"github.com/regent/regent/internal/policy/appdata"
-	"github.com/regent/regent/internal/policy/fault"
 	"github.com/regent/regent/kv"
-	"github.com/regent/regent/manager/run"
+	"github.com/regent/regent/manager/internal/app/run"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/appdata"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/trouble/fault"
 )
 
 // Store keeps the records of the apps' data. Package kv explains the methods.

@@ -14,12 +14,12 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/regent/regent/internal/policy/appdata"
-	"github.com/regent/regent/internal/testkit/bubble"
-	"github.com/regent/regent/internal/testkit/fsclock"
-	"github.com/regent/regent/manager/run"
+	"github.com/regent/regent/manager/internal/app/run"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/appdata"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/tests/kit/bubble"
+	"github.com/regent/regent/tests/kit/fsclock"
 )
 
 // site is a store, and the nodes that share it.

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/regent/regent/internal/policy/appdata"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/appdata"
 )
 
 // Has an app that has failed changed its data? The file system knows when each file was last changed, and no program can set that

@@ -18,7 +18,7 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/kv"
-	"github.com/regent/regent/manager/run/samehost"
+	"github.com/regent/regent/manager/local/samehost"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/candidate"
 )

@@ -6,8 +6,8 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/regent/regent/internal/testkit/virtual"
 	"github.com/regent/regent/kv"
+	"github.com/regent/regent/tests/kit/virtual"
 )
 
 func TestLastEventsOutlastAnElection(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/kv"
-	"github.com/regent/regent/manager/internal/wardenconn"
+	"github.com/regent/regent/manager/internal/fence/wardenconn"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/candidate"
 	"github.com/regent/regent/policy/node"

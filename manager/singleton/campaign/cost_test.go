@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"github.com/regent/regent/bus/cred"
-	"github.com/regent/regent/internal/testkit/port"
-	"github.com/regent/regent/internal/testkit/virtual"
 	"github.com/regent/regent/kv"
-	"github.com/regent/regent/manager/run/samehost"
+	"github.com/regent/regent/manager/local/samehost"
 	"github.com/regent/regent/policy/candidate"
+	"github.com/regent/regent/tests/kit/port"
+	"github.com/regent/regent/tests/kit/virtual"
 )
 
 // This test guards the figures about "regent run" in docs/dev/benchmarks.md by counts that are the same on every machine.

@@ -19,11 +19,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/testcookie"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/tests/internal/scenario"
+	"github.com/regent/regent/tests/kit/testcookie"
 )
 
 func main() {

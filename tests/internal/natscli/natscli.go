@@ -11,7 +11,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/regent/regent/internal/testkit/wait"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // The version of the nats CLI for which docs/nats.md was written.

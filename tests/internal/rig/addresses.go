@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/regent/regent/internal/testkit/port"
+	"github.com/regent/regent/tests/kit/port"
 )
 
 // The default lease of 3 s can run out on a busy machine. Then the app starts again with another epoch.

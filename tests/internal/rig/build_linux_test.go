@@ -22,7 +22,7 @@ func TestCachedResultDependsOnAllSourcesOfTheProgram(t *testing.T) {
 	}
 	opened, err := os.ReadFile(log)
 	Check(t, err)
-	for _, source := range []string{"go.mod", "cmd/regent", "policy/machine", "manager/run/osproc", "manager/web/static/page.css"} {
+	for _, source := range []string{"go.mod", "cmd/regent", "policy/machine", "manager/internal/app/osproc", "manager/web/static/page.css"} {
 		if !strings.Contains(string(opened), "open "+Path(source)+"\n") {
 			t.Errorf("after a change of %s, a test would pass from the cache", source)
 		}

@@ -12,12 +12,12 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
-	"github.com/regent/regent/internal/testkit/scope"
-	"github.com/regent/regent/internal/testkit/testcookie"
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/manager/managertest"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/tests/kit/scope"
+	"github.com/regent/regent/tests/kit/testcookie"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // Cluster runs the nodes node1, node2 and node3 of the host lxw inside this process. Each voter has

@@ -6,7 +6,7 @@
 //   - A [Server] is a stock nats-server.
 //   - A [Wire] is a link with delay and loss.
 //
-// What the tests of single packages need too, such as wait and natstest, is in internal/testkit.
+// What the tests of single packages need too, such as wait and natstest, is in tests/kit.
 //
 // A test with three real nodes looks like this:
 //

@@ -18,14 +18,14 @@ import (
 
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/service"
-	"github.com/regent/regent/internal/testkit/embeddedtest"
-	"github.com/regent/regent/internal/testkit/leftover"
-	"github.com/regent/regent/internal/testkit/scope"
-	"github.com/regent/regent/internal/testkit/testcookie"
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/tests/kit/embeddedtest"
+	"github.com/regent/regent/tests/kit/leftover"
+	"github.com/regent/regent/tests/kit/scope"
+	"github.com/regent/regent/tests/kit/testcookie"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // Host stands for a machine. Its programs get their own home directory, cookie and state, and no

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/promise"
+	"github.com/regent/regent/tests/kit/promise"
 )
 
 // loneScript is the usual app of a test: "command: [lone]" on any [Host]. It sleeps, or executes its arguments. All its

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/regent/regent/internal/testkit/wait"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 func TestLockOfAFrozenCopyShowsItsThaw(t *testing.T) {

@@ -15,9 +15,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/internal/testkit/leftover"
-	"github.com/regent/regent/internal/testkit/promise"
-	"github.com/regent/regent/internal/testkit/wait"
+	"github.com/regent/regent/tests/kit/leftover"
+	"github.com/regent/regent/tests/kit/promise"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // Process is a running or ended program.

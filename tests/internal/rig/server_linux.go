@@ -10,8 +10,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/regent/regent/internal/testkit/port"
-	"github.com/regent/regent/internal/testkit/wait"
+	"github.com/regent/regent/tests/kit/port"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // Server is a stock nats-server with a configuration file. Its log is its standard error.

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/regent/regent/internal/testkit/wait"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 // AwaitStatus asks for a status until ok returns true. It skips the empty status of a booting node.

@@ -4,7 +4,7 @@ import (
 	"regexp"
 	"testing"
 
-	"github.com/regent/regent/internal/testkit/scope"
+	"github.com/regent/regent/tests/kit/scope"
 )
 
 // Slow skips a test that is slow and covers a rare case. "make system" runs it, and the other suites do with SLOW=1.

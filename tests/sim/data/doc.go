@@ -1,4 +1,4 @@
-// Package data simulates the directories of one app on three machines, with the real rule of internal/policy/appdata.
+// Package data simulates the directories of one app on three machines, with the real rule of policy/appdata.
 //
 // Owners crash at each step of a start. Copies run in any direction, disks are wiped (with or without the stamp) and swapped, each clock is wrong in
 // its own way, and the store is lost or set back. The simulation knows what each directory really contains. It checks that

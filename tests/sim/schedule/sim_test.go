@@ -8,9 +8,9 @@ import (
 	"time"
 	_ "time/tzdata"
 
-	"github.com/regent/regent/internal/calendar"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/job"
+	"github.com/regent/regent/policy/job/calendar"
 )
 
 var (

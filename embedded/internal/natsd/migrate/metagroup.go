@@ -19,7 +19,7 @@ import (
 	"github.com/klauspost/compress/s2"
 	"github.com/minio/highwayhash"
 
-	"github.com/regent/regent/internal/disk"
+	"github.com/regent/regent/internal/host/disk"
 )
 
 // This file reads the files of nats-server 2.15.2, which the first release had. So it never changes with nats-server.

@@ -16,7 +16,7 @@ import (
 	"strings"
 
 	"github.com/regent/regent/bus/cred"
-	"github.com/regent/regent/internal/disk"
+	"github.com/regent/regent/internal/host/disk"
 	"github.com/regent/regent/policy/node"
 )
 

@@ -6,8 +6,8 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/regent/regent/internal/testkit/ownprocess"
-	"github.com/regent/regent/internal/testkit/scope"
+	"github.com/regent/regent/tests/kit/ownprocess"
+	"github.com/regent/regent/tests/kit/scope"
 )
 
 func TestWhole(t *testing.T)       { t.Run("part", func(*testing.T) {}) }

@@ -1,0 +1,26 @@
+package doctor
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/regent/regent/manager/local"
+	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/status"
+)
+
+// Mounts looks on this machine for units whose start mounts a disk. It leaves out what the known checks say.
+func Mounts(c *config.Config, known []Check) (checks []Check) {
+	for _, app := range c.Apps {
+		if app.Unit == "" || app.Compose != "" {
+			continue
+		}
+		text := local.UnitMountWarning(app.Unit)
+		cause, fix, _ := strings.Cut(status.OneLine(text), ". ")
+		found := failed("mounts", fix, "app %s: %s", app.Name, cause)
+		if text != "" && !slices.ContainsFunc(known, func(k Check) bool { return k.Detail == found.Detail }) {
+			checks = append(checks, found)
+		}
+	}
+	return checks
+}

@@ -1,9 +1,0 @@
-// Package requests has the rules about requests that a node and its clients share: how often a login may ask, what a
-// viewer gets to see, and when "regent accept" is refused.
-package requests
-
-// The requests in one second that a node allows each login. Commands keep to these limits.
-const (
-	CommandRate = 10 // with one verb
-	StatusRate  = 100
-)

@@ -1,0 +1,98 @@
+package apps
+
+// How is a configuration file replaced?
+
+import (
+	"cmp"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/regent/regent/internal/host/disk"
+	"github.com/regent/regent/policy/applying"
+	"github.com/regent/regent/policy/config"
+)
+
+// readRegular reads a file for config.Load. It refuses a pipe or a device, which might block.
+func readRegular(path string) ([]byte, error) {
+	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
+		return nil, fmt.Errorf("%s is not a regular file", path)
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = f.Close() }()
+	return io.ReadAll(io.LimitReader(f, config.SizeMax+1))
+}
+
+// configFile is a file that exists. Its successor and its backup get its owner, group and mode, because it may have secrets.
+type configFile struct {
+	path string // absolute, and without symbolic links: a link stays a link
+	info fs.FileInfo
+}
+
+func findConfigFile(name string) (f configFile, err error) {
+	if f.path, err = filepath.Abs(name); err == nil {
+		f.path, err = filepath.EvalSymlinks(f.path)
+	}
+	if err == nil {
+		f.info, err = os.Stat(f.path)
+	}
+	return f, err
+}
+
+// draft writes the content into a new file beside f.
+func (f configFile) draft(content []byte) (path string, _ error) {
+	path = filepath.Join(filepath.Dir(f.path), ".regent-"+rand.Text())
+	file, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+	if err != nil {
+		return "", err
+	}
+	if disk.HasOwners {
+		err = file.Chown(disk.Owner(f.info), disk.Group(f.info))
+	}
+	if err == nil {
+		_, err = file.Write(content)
+	}
+	if err == nil {
+		err = file.Chmod(f.info.Mode().Perm())
+	}
+	if err == nil {
+		err = file.Sync()
+	}
+	closeErr := file.Close()
+	if err = cmp.Or(err, closeErr); err != nil {
+		_ = os.Remove(path)
+	}
+	return path, err
+}
+
+// try returns why this content could not replace the file.
+func (f configFile) try(content []byte) error {
+	if info, err := os.Lstat(f.path + applying.BackupSuffix); err == nil && info.IsDir() {
+		return fmt.Errorf("%s%s is a directory", f.path, applying.BackupSuffix)
+	}
+	path, err := f.draft(content)
+	if e, failed := errors.AsType[*fs.PathError](err); failed { // the name of the draft would only confuse
+		return fmt.Errorf("%s a file in %s: %w", e.Op, filepath.Dir(f.path), e.Err)
+	}
+	return cmp.Or(err, os.Remove(path))
+}
+
+// put writes the file, or its backup. After a crash, either the old or the new content is there.
+func (f configFile) put(suffix string, content []byte) error {
+	path, err := f.draft(content)
+	if err != nil {
+		return err
+	}
+	if err := os.Rename(path, f.path+suffix); err != nil {
+		_ = os.Remove(path)
+		return err
+	}
+	return disk.SyncDir(filepath.Dir(f.path))
+}

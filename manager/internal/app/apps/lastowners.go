@@ -1,0 +1,111 @@
+package apps
+
+// Where is the data of each unit? A person needs that answer when no node runs any longer, so the node keeps it on the disk.
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/regent/regent/bus"
+	"github.com/regent/regent/manager/internal/resource/systemd"
+	"github.com/regent/regent/manager/internal/resource/unitnote"
+	"github.com/regent/regent/manager/local"
+	"github.com/regent/regent/policy/appdata/leaving"
+	"github.com/regent/regent/policy/config"
+)
+
+// unitNotes has the notes that are on the disk.
+type unitNotes struct {
+	mu     sync.Mutex
+	config *config.Config // for which "of" was read
+	of     map[string]leaving.Note
+	failed bool // the log has told of a failed write
+}
+
+// watchOwners keeps the notes of the units current, until ctx ends.
+func (r *Reloader) watchOwners(ctx context.Context) {
+	r.renewGates(ctx)
+	for pause := time.Nanosecond; bus.SleepToBeat(ctx, pause); pause = time.Second {
+		r.noteOwners()
+	}
+	r.noteOwners() // the data may have moved in the last second
+}
+
+// renewGates lets the gates of apps that have left under an earlier version explain themselves. The others have a keeper.
+func (r *Reloader) renewGates(ctx context.Context) {
+	if systemd.CheckMachine() != nil {
+		return
+	}
+	r.mu.Lock() // a reload could not take a unit meanwhile
+	defer r.mu.Unlock()
+	for _, unit := range local.KeptUnits() {
+		if !r.Runners.defs.Config.TakesUnit(r.Roster.Self, unit) && !systemd.MayBeInUse(unit) {
+			_, _ = local.KeepUnitBlocked(ctx, unit) // the old gate blocks just as well
+		}
+	}
+}
+
+// noteOwners writes the notes that have changed. It may hang.
+func (r *Reloader) noteOwners() {
+	notes := &r.notes
+	notes.mu.Lock()
+	defer notes.mu.Unlock()
+	used := r.Agent.Config()
+	if used != notes.config {
+		notes.of = r.readNotes(used)
+		notes.config = used
+	}
+	for unit, old := range notes.of {
+		next := r.nextNote(used, unit, old)
+		if next == old || !slices.Contains(local.KeptUnits(), unit) { // a released unit needs no note
+			continue
+		}
+		err := unitnote.Write(unit, next)
+		if err == nil {
+			notes.of[unit] = next
+		} else if !notes.failed {
+			notes.failed = true
+			r.Runners.Log.Warn("the node can't note where the data of a unit is", "unit", unit, "err", err)
+		}
+	}
+}
+
+// readNotes returns the notes of the units in c, and of those that this node has had before.
+func (r *Reloader) readNotes(c *config.Config) map[string]leaving.Note {
+	if systemd.CheckMachine() != nil {
+		return nil
+	}
+	all := map[string]leaving.Note{}
+	for _, unit := range local.KeptUnits() {
+		if note := unitnote.Read(unit); note.Self == r.Roster.Self {
+			all[unit] = note
+		}
+	}
+	for _, app := range c.Apps {
+		if c.TakesUnit(r.Roster.Self, app.Unit) {
+			unitnote.UnmarkReleased(app.Unit)
+			all[app.Unit] = unitnote.Read(app.Unit)
+		}
+	}
+	return all
+}
+
+func (r *Reloader) nextNote(c *config.Config, unit string, n leaving.Note) leaving.Note {
+	i := slices.IndexFunc(c.Apps, func(a config.App) bool { return a.Unit == unit })
+	isApp := i >= 0
+	if isApp {
+		n.App, n.Self, n.Data, n.Ended = c.Apps[i].Name, r.Roster.Self, leaving.PlaceOf(c.Apps[i]), false
+	}
+	stored, err := r.Runners.Stamps.Watched(n.App)
+	if err != nil {
+		return n
+	}
+	if !r.Agent.Status().Trusted {
+		return n.HeardLate(stored.Record)
+	}
+	app := r.statusOf(n.App)
+	n.Ended = !isApp && !app.Wanted && app.Node == ""
+	return n.Heard(stored.Record, app.Node)
+}

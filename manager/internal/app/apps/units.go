@@ -1,0 +1,112 @@
+package apps
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/manager/internal/app/osproc"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/status"
+)
+
+type keeper struct {
+	keeping
+	end     context.CancelFunc
+	adopted chan struct{} // closed after the first round
+}
+
+// keeping is the part of an app's configuration that the keeper of its unit knows.
+type keeping struct {
+	app         policy.App
+	stopTimeout time.Duration
+	ownTime     bool
+	project     string // the file and the variables of a Compose project
+	scheduled   bool
+}
+
+// unitOf names the unit or the Compose project of an app.
+func unitOf(app config.App) osproc.Command {
+	return osproc.Command{Unit: app.Unit, Compose: app.Compose, VolumeDir: app.VolumeDir, Env: app.Env}
+}
+
+// awaitAdoptions waits until the units that ran before they became apps have stopped.
+func awaitAdoptions(ctx context.Context, keepers []keeper) error {
+	for _, k := range keepers {
+		if !async.Receive(ctx, k.adopted) {
+			return context.Cause(ctx)
+		}
+	}
+	return nil
+}
+
+// keepUnits takes the units of this node's apps from systemd, and stops those that run. It does so before an app is started,
+// because a unit that runs on a standby would be a second copy. It does not wait for these stops: a remark holds the app back.
+func (a *Runners) keepUnits() {
+	kept := map[string]keeper{}
+	var added []func()
+	for _, app := range a.defs.Config.Apps {
+		spec, distributed := a.defs.Config.Spec(app.Name)
+		if app.Unit == "" || distributed && !slices.Contains(spec.Nodes(), a.Self) {
+			continue
+		}
+		wanted := keeping{app.Name, app.Stop.Timeout, app.HasOwnStopTime(), "", app.Schedule.IsSet()}
+		if app.Compose != "" {
+			wanted.project = fmt.Sprintln(app.Compose, app.VolumeDir, app.Env)
+		}
+		if k, ok := a.units[app.Unit]; ok && k.keeping == wanted {
+			kept[app.Unit] = k
+			delete(a.units, app.Unit)
+			continue
+		}
+		ctx, cancel := context.WithCancel(context.Background())
+		adopted, announced := make(chan struct{}), make(chan struct{}, 1)
+		kept[app.Unit] = keeper{wanted, cancel, adopted}
+		log := a.Log.With("app", string(app.Name), "unit", app.Unit)
+		k := osproc.UnitKeeper{Name: app.Unit, StopTimeout: wanted.stopTimeout, OwnTime: wanted.ownTime, Scheduled: wanted.scheduled, Log: log}
+		var wasAdopting atomic.Bool
+		k.Remark = func(kind status.RemarkKind, text string) {
+			if kind == status.RemarkAdopting && wasAdopting.Swap(text != "") && text == "" {
+				a.Copies.Of(app.Name).LookAgain() // before the end of the remark lets another node start
+			}
+			if ctx.Err() == nil {
+				a.Remark(machine.Remarked{App: app.Name, Kind: kind, Text: text})
+			}
+			if kind == status.RemarkAdopting {
+				async.Offer(announced, struct{}{})
+			}
+		}
+		added = append(added, func() {
+			go func() {
+				unitOf(app).Keep(ctx, k)
+				async.Offer(announced, struct{}{})
+				close(adopted)
+			}()
+			<-announced
+		})
+	}
+	for unit, old := range a.units {
+		if old.end(); kept[unit].end == nil {
+			a.Log.Info("no app has this unit any longer, and it stays stopped", "unit", unit, "hint", "to give it back to systemd, and to see where its data is, run: regent release "+unit)
+		}
+		a.Remark(machine.Remarked{App: old.app, Kind: status.RemarkMount})
+		a.Remark(machine.Remarked{App: old.app, Kind: status.RemarkContainer})
+		a.Remark(machine.Remarked{App: old.app, Kind: status.RemarkTimer})
+		if kept[unit].app != old.app {
+			a.Remark(machine.Remarked{App: old.app, Kind: status.RemarkAdopting})
+			a.Remark(machine.Remarked{App: old.app, Kind: status.RemarkStray})
+		}
+	}
+	var firstRounds sync.WaitGroup
+	for _, keep := range added {
+		firstRounds.Go(keep)
+	}
+	firstRounds.Wait()
+	a.units = kept
+}

@@ -1,0 +1,128 @@
+package systemd
+
+// A process that wakes ten times a second costs about a hundredth of a core. So the stand-ins sleep, and the node, which is
+// awake anyway, tells each one when its slice has changed.
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/signal"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/manager/local/samehost"
+)
+
+const (
+	stirSignal = unix.SIGWINCH   // a process ignores it until it asks for it
+	sleepMax   = 5 * time.Second // for a node that hangs
+)
+
+// Stirs is the stand-in's side.
+type Stirs chan os.Signal
+
+// NewStirs notes all changes from now on.
+func NewStirs() Stirs {
+	s := make(Stirs, 1)
+	signal.Notify(s, stirSignal)
+	return s
+}
+
+// Await returns within a Tick after the processes of the slice or their groups have changed, and sometimes without a change.
+func (s Stirs) Await(ctx context.Context) { async.ReceiveWithin(ctx, s, async.UntilBeat(sleepMax)) }
+
+// StayAwake makes a stand-in stir itself, so that the tether of a start needs no node.
+func StayAwake() (stop func()) {
+	return async.Start(context.Background(), func(ctx context.Context) {
+		for more := true; more; {
+			more = async.Sleep(ctx, Tick)
+			_ = unix.Kill(os.Getpid(), stirSignal)
+		}
+	})
+}
+
+// Stir wakes a stand-in now.
+func Stir(standIn *os.Process) { _ = standIn.Signal(stirSignal) }
+
+// sleeper is the node's side.
+type sleeper struct {
+	name      string
+	standIn   *os.Process
+	exited    <-chan struct{}
+	stat      int // cpu.stat of the slice; -1: it is not open
+	usage     [32]byte
+	processes string
+}
+
+var sleepers struct {
+	sync.Mutex
+	all []*sleeper
+}
+
+// StirOnChange watches the slice of a unit or a project until its stand-in has exited.
+func StirOnChange(name string, standIn *os.Process, exited <-chan struct{}) {
+	sleepers.Lock()
+	defer sleepers.Unlock()
+	sleepers.all = append(sleepers.all, &sleeper{name: name, standIn: standIn, exited: exited, stat: -1})
+	if len(sleepers.all) == 1 {
+		go func() {
+			for stirSleepers() {
+				time.Sleep(async.UntilBeat(Tick))
+			}
+		}()
+	}
+}
+
+// stirSleepers reports whether any is left.
+func stirSleepers() bool {
+	sleepers.Lock()
+	defer sleepers.Unlock()
+	left := sleepers.all[:0]
+	for _, s := range sleepers.all {
+		if async.Closed(s.exited) {
+			s.closeStat()
+			continue
+		}
+		if s.mayHaveRun() && s.hasOtherProcesses() {
+			Stir(s.standIn)
+		}
+		left = append(left, s)
+	}
+	sleepers.all = left
+	return len(left) > 0
+}
+
+// mayHaveRun costs one system call. No process begins, ends or changes its group without using the CPU.
+func (s *sleeper) mayHaveRun() bool {
+	if s.stat < 0 {
+		s.stat, _ = unix.Open(CgroupRoot+"/regent.slice/"+SliceOf(s.name)+"/cpu.stat", unix.O_RDONLY|unix.O_CLOEXEC, 0)
+	}
+	before := s.usage
+	if _, err := unix.Pread(s.stat, s.usage[:], 0); err != nil { // the slice is not there, or is a new one
+		s.closeStat()
+		return true
+	}
+	return s.usage != before
+}
+
+func (s *sleeper) closeStat() {
+	if s.stat >= 0 {
+		_ = unix.Close(s.stat)
+	}
+	s.stat = -1
+}
+
+func (s *sleeper) hasOtherProcesses() bool {
+	var text []byte
+	for _, pid := range samehost.Unit(s.name).ProcessesInSlice() {
+		group, _ := unix.Getpgid(pid)
+		text = fmt.Appendln(text, pid, group)
+	}
+	before := s.processes
+	s.processes = string(text)
+	return s.processes != before
+}

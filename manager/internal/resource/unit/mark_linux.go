@@ -1,0 +1,72 @@
+package unit
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/host/procinfo"
+	"github.com/regent/regent/manager/internal/resource/systemd"
+	"github.com/regent/regent/manager/local/samehost"
+)
+
+// markLine returns the line of the drop-in that lets regent follow the unit's processes into a login: see procinfo.Mark.
+// The unit keeps its mark until the next boot, and usually gets the same one then.
+func markLine(name string) string {
+	mark := procinfo.ClaimMark(string(samehost.Unit(name).Service()))
+	if mark == 0 {
+		return ""
+	}
+	return fmt.Sprintf("TimerSlackNSec=%d\n", mark)
+}
+
+// unmarkedLogins returns the logins of a unit that was started before it became an app. Only their parents lead to them, so
+// call it before the stop.
+func (st state) unmarkedLogins() []procinfo.Login {
+	var roots, all []int
+	if strings.HasSuffix(st.cgroup, ".service") { // otherwise the unit has no cgroup
+		roots = procinfo.PIDsIn(st.cgroup + "/cgroup.procs")
+	}
+	if st.mainPID > 1 {
+		roots = append(roots, st.mainPID)
+	}
+	for _, pid := range roots {
+		all = append(all, procinfo.Descendants(pid, math.MaxInt)...)
+	}
+	return procinfo.LoginsOf(all)
+}
+
+// HasLostItsWork reports whether a unit that is no app yet has left its work to processes that neither systemd nor regent can find.
+func HasLostItsWork(name string) bool {
+	ctx, cancel := context.WithTimeout(context.Background(), systemd.AnswerMax)
+	defer cancel()
+	st, err := stateOf(ctx, name)
+	if err != nil || !st.stopsOnlyItsCgroup() {
+		return false
+	}
+	return !strings.HasSuffix(st.cgroup, ".service") || samehost.Cgroup(st.cgroup).Empty()
+}
+
+// endLogins ends the work that systemd's stop has missed. It gets SIGTERM, and is killed after the limit.
+func endLogins(ctx context.Context, logins []procinfo.Login, limit time.Duration) {
+	for _, l := range logins {
+		for _, pid := range l.Processes() {
+			if name := procinfo.Name(pid); name != "su" && name != "runuser" { // they would kill their child after 2 s
+				_ = unix.Kill(pid, unix.SIGTERM)
+			}
+		}
+	}
+	began := time.Now()
+	for _, l := range logins {
+		for !samehost.Cgroup(l).Empty() && async.Sleep(ctx, systemd.Tick/10) {
+			if time.Since(began) > limit {
+				samehost.Cgroup(l).Kill()
+			}
+		}
+	}
+}

@@ -1,0 +1,166 @@
+package unit
+
+// The work of a oneshot unit is in the kernel, and only the unit's own ExecStop ends it. A seal or a tether would kill that
+// command. So such a unit has neither, and its stop is a step of the app's cleanup.
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/host/disk"
+	"github.com/regent/regent/manager/internal/resource/systemd"
+	"github.com/regent/regent/manager/local/samehost"
+	"github.com/regent/regent/policy/status"
+)
+
+const (
+	// The gate comes after the unit's own ExecCondition, in which drbd-promote@ does its work. A condition comes before it.
+	conditionFormat = "[Unit]\nConditionPathExists=%s\n"
+
+	// With this drop-in, a start does nothing but make the unit active.
+	emptyStart = "[Unit]\nConditionPathExists=\nAssertPathExists=\nStartLimitIntervalSec=0\n" +
+		"[Service]\nExecCondition=\nExecStartPre=\nExecStartPost=\nExecStart=\nExecStart=+/bin/true\n"
+)
+
+func emptyStartOf(name string) string {
+	return filepath.Join("/run/systemd/system", name+".d", "zzzz-regent-stop.conf")
+}
+
+// IsOneshot reports whether the unit can be an app of the kind Oneshot. systemd gets this much time.
+func IsOneshot(name string, limit time.Duration) (is bool) {
+	if systemd.CheckMachine() == nil {
+		_ = withService(context.Background(), name, limit, func(s service) error {
+			all, err := s.settings()
+			st := s.stateFrom(all)
+			is = st.isOneshot() && st.refusal(name, false) == nil
+			return err
+		})
+	}
+	return is
+}
+
+// mismatch returns an error if the node has prepared for another kind of unit.
+func (st state) mismatch(name string, kind Kind) error {
+	if kind == AnyKind || st.isOneshot() == (kind == Oneshot) {
+		return nil
+	}
+	return fmt.Errorf("%s has Type=%s, but had not when the node read its configuration. Restart the node", name, st.kind)
+}
+
+// noteHalfStarted keeps for the cleanup whether the first start of an instance may have done only a part of its work.
+func noteHalfStarted(name string, is bool) {
+	if is {
+		_ = os.WriteFile(halfStarted.Of(name), nil, 0o600)
+	} else {
+		_ = os.Remove(halfStarted.Of(name))
+	}
+}
+
+// CleanUp makes sure that the stop commands of a oneshot unit have succeeded. If ctx ends first, they go on.
+// With lenient, they may fail after a failed start, because they may have found nothing to undo.
+func CleanUp(ctx context.Context, name string, lenient bool) error {
+	lock, err := systemd.Variables.Lock(name, unix.LOCK_EX) // keeps the Keeper away
+	for errors.Is(err, unix.EWOULDBLOCK) && async.Sleep(ctx, time.Millisecond) {
+		lock, err = systemd.Variables.Lock(name, unix.LOCK_EX)
+	}
+	if err != nil {
+		return err
+	}
+	defer func() { _ = lock.Close() }()
+	unit := samehost.Unit(name)
+	unit.Unseal()
+	err = withService(ctx, name, systemd.Forever, func(s service) error { return s.undo(lenient) })
+	for len(unit.Processes()) > 0 && async.Sleep(ctx, time.Millisecond) { // KillMode may leave some
+		unit.Seal()
+	}
+	if unit.Unseal(); ctx.Err() != nil {
+		return fmt.Errorf("the stop of %s has %w", name, context.Cause(ctx))
+	}
+	return err
+}
+
+func (s service) undo(lenient bool) error {
+	before, err := s.state()
+	if err != nil {
+		return err
+	}
+	half := before.isOneshot() && before.active != "active" && !disk.Missing(halfStarted.Of(s.Name))
+	noteHalfStarted(s.Name, half)
+	st, err := s.stopAtOnce(before)
+	if err == nil && (half || before.active == "failed") {
+		st, err = s.repeatStop()
+	}
+	if err != nil {
+		return err // the next attempt needs the note
+	}
+	if half && lenient && st.result != "timeout" {
+		_ = s.ResetFailed()
+		if _, err := s.IsLoaded(); err != nil { // the connection has broken
+			return err
+		}
+		noteHalfStarted(s.Name, false)
+		return nil
+	}
+	noteHalfStarted(s.Name, false)
+	if st.active == "failed" { // after half a start too: nobody knows how far that has come
+		return st.failedStop(s.Name)
+	}
+	return nil
+}
+
+func (st state) failedStop(name string) error {
+	return fmt.Errorf("the stop of %s has failed (%s). If its work is gone, run: systemctl reset-failed %[1]s", name, st.result)
+}
+
+// checkEarlierWork holds the app back on all nodes if the Keeper has found the unit active, and its stop has failed.
+// No cleanup covers that work.
+func (k Keeper) checkEarlierWork(ctx context.Context) error {
+	if disk.Missing(earlierWork.Of(k.Name)) {
+		return nil
+	}
+	st, err := stateOf(ctx, k.Name)
+	if err == nil && st.active == "inactive" {
+		return os.RemoveAll(earlierWork.Of(k.Name))
+	}
+	err = cmp.Or(err, st.failedStop(k.Name))
+	k.Remark(status.RemarkStray, "its unit was already running, and "+err.Error())
+	k.Remark(status.RemarkAdopting, "") // it would keep the node from exiting
+	return err
+}
+
+// stopAtOnce also stops the units that depend on this one, but does not wait for them.
+func (s service) stopAtOnce(st state) (state, error) {
+	if st.atRest() {
+		return st, nil
+	}
+	_ = s.Stop(systemd.Replace)
+	if err := s.Stop(systemd.Alone); err != nil {
+		return st, err
+	}
+	return s.await(state.atRest)
+}
+
+// repeatStop runs the stop commands of a stopped unit. systemd runs them only after a complete start, and only once.
+func (s service) repeatStop() (st state, err error) {
+	path := emptyStartOf(s.Name)
+	defer func() { _ = os.Remove(path) }() // installGate then makes systemd forget it
+	err = cmp.Or(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(emptyStart), 0o644), s.Reload())
+	if err == nil {
+		err = s.Start(systemd.Alone)
+	}
+	if err == nil {
+		st, err = s.await(func(st state) bool { return !st.busy })
+	}
+	if err != nil {
+		return st, err
+	}
+	return s.stopAtOnce(st)
+}

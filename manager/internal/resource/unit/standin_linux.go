@@ -1,0 +1,106 @@
+package unit
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"net/url"
+	"os"
+	"runtime/debug"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/manager/internal/resource/systemd"
+	"github.com/regent/regent/manager/local/samehost"
+	"github.com/regent/regent/policy/status"
+)
+
+// Run makes this process the stand-in of the unit, and never returns. It calls started() with the unit's main process, or
+// with the reason why the start has failed. It calls ended() if the started unit ends badly, or by itself. SIGTERM stops the unit.
+func (in StandIn) Run(env []string, started func(pid int, failure string), ended func(why string)) {
+	ctx := systemd.BecomeStandIn()
+	in.Kind = cmp.Or(in.Kind, Daemon)
+	name, kind := in.Name, in.Kind
+	endJournal := followJournal(name, kind)
+	if kind != Oneshot {
+		go systemd.Tether(samehost.Unit(name).Processes)
+	}
+	k := Keeper{Name: name, StopTimeout: in.StopTimeout, OwnTime: in.OwnTime, Scheduled: kind == Job, Log: slog.Default(), Remark: func(status.RemarkKind, string) {}}
+	lock, err := openGate(ctx, k, env)
+	if err != nil {
+		endJournal()
+		started(0, err.Error())
+		os.Exit(1)
+	}
+	noteHalfStarted(name, kind == Oneshot)
+	st, err := start(ctx, name, kind)
+	hasStarted := err == nil
+	if hasStarted {
+		noteHalfStarted(name, false)
+		marker := markerOf(name) // whoever learns of the start may restart the unit at once
+		started(st.mainPID, "")
+		time.AfterFunc(10*time.Second, settleDown)
+		err = watch(ctx, name, kind, &st, marker)
+	}
+	_ = os.Remove(systemd.Condition.Of(name))
+	_ = unix.Flock(int(lock.Fd()), unix.LOCK_SH)
+	end := in.stop(ctx.Err() != nil, st, err)
+	end.started = hasStarted
+	endJournal()
+	if _ = lock.Close(); !hasStarted {
+		started(0, cmp.Or(end.err, ctx.Err()).Error())
+	} else if end.hasFinished() {
+		ended(name + " has stopped without an error")
+	} else if end.err != nil {
+		ended(end.err.Error())
+	}
+	os.Exit(end.exitCode())
+}
+
+// settleDown makes a stand-in cheap, which from now on mostly sleeps.
+func settleDown() {
+	debug.FreeOSMemory()
+	samehost.RelaxTimers(5 * time.Millisecond)
+}
+
+// openGate prepares the unit for its start, and returns the lock of the open gate.
+func openGate(ctx context.Context, k Keeper, env []string) (*os.File, error) {
+	lock, err := systemd.Gate.Lock(k.Name, unix.LOCK_SH)
+	if err != nil {
+		return nil, fmt.Errorf("does another node of this machine run %s? %w", k.Name, err)
+	}
+	if err := k.adopt(ctx); err != nil {
+		return nil, err
+	}
+	var text strings.Builder
+	for _, v := range env {
+		key, value, _ := strings.Cut(v, "=")
+		fmt.Fprintf(&text, "%s=\"%s\"\n", url.QueryEscape(key), strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(value)) // systemd ignores odd names
+	}
+	if err := os.WriteFile(systemd.Variables.Of(k.Name), []byte(text.String()), 0o600); err != nil {
+		return nil, err
+	}
+	untilExit, err := unix.Open(systemd.Variables.Of(k.Name), unix.O_RDONLY|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return nil, err
+	}
+	if err := cmp.Or(unix.Flock(untilExit, unix.LOCK_EX), unix.Flock(int(lock.Fd()), unix.LOCK_EX)); err != nil || k.Scheduled { // see startJob
+		return lock, err
+	}
+	return lock, systemd.MeetCondition(k.Name)
+}
+
+func start(ctx context.Context, name string, kind Kind) (st state, err error) {
+	defer systemd.StayAwake()()
+	if kind == Job {
+		return startJob(ctx, name)
+	}
+	err = withService(ctx, name, systemd.Forever, func(s service) (err error) { st, err = s.start(kind); return err })
+	if err == nil && !st.runsIn(samehost.Unit(name).Processes()) {
+		err = st.ending(name)
+	}
+	return st, err
+}

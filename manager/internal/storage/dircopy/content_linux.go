@@ -1,0 +1,192 @@
+package dircopy
+
+// How is a change found that leaves no trace in a file's size and times?
+
+import (
+	"crypto/sha256"
+	"hash/crc32"
+	"math"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/internal/host/procinfo"
+)
+
+const (
+	// writeTime is how long after its ctime a file may still change: a write sets the time first.
+	writeTime = 2 * time.Second
+	// mappingsLife is how long all apps share one search for mapped files.
+	mappingsLife = 5 * time.Second
+	// Files up to this age are in the cache, and may have been restless in the copy before the last one.
+	// A checksum settles that ten times faster than rsync.
+	youngAge           = 2 * time.Minute
+	youngBudget budget = 1 << 30
+	// openCost is the number of bytes that take as long to read as a file takes to open.
+	openCost = 16 << 10
+)
+
+// mappings are the files that processes could write through memory at one time. Only the first such write sets a ctime.
+type mappings struct {
+	at     time.Time
+	inodes map[int64][]mapping
+}
+
+type mapping struct {
+	pid    int
+	device uint64
+	name   string
+}
+
+// writersOf returns the processes that have mapped a file. On overlayfs and Btrfs, a file has two numbers for its device,
+// so its name counts too.
+func (m mappings) writersOf(path string, v version, device func() uint64) (pids []int) {
+	_, name := split(path)
+	for _, part := range m.inodes[v.inode] {
+		if part.name == strings.ReplaceAll(name, "\n", `\012`) || v.is(linked) || part.device == device() {
+			pids = append(pids, part.pid)
+		}
+	}
+	return pids
+}
+
+// hasClockJumped reports whether somebody has set the clock since the search. The next search is then a new one.
+func (m mappings) hasClockJumped() bool {
+	now := time.Now()
+	if drift := now.Round(0).Sub(m.at.Round(0)) - now.Sub(m.at); drift.Abs() < writeTime/2 {
+		return false
+	}
+	lastMappings.Lock()
+	defer lastMappings.Unlock()
+	lastMappings.mappings = mappings{}
+	return true
+}
+
+var lastMappings struct {
+	sync.Mutex
+	mappings
+}
+
+func recentMappings() mappings { return mappingsWithin(mappingsLife) }
+
+func mappingsWithin(age time.Duration) mappings {
+	lastMappings.Lock()
+	defer lastMappings.Unlock()
+	if time.Since(lastMappings.at) > age {
+		lastMappings.mappings = findMappings()
+	}
+	return lastMappings.mappings
+}
+
+func findMappings() mappings {
+	m := mappings{at: time.Now(), inodes: map[int64][]mapping{}}
+	pids, _ := procinfo.All() // without /proc, rsync fails
+	for _, pid := range pids {
+		for _, part := range procinfo.WritableMappings(pid) { // it may have ended, or be another user's
+			m.inodes[int64(part.Inode)] = append(m.inodes[int64(part.Inode)], mapping{pid, part.Device, filepath.Base(part.Path)})
+		}
+	}
+	return m
+}
+
+// doubts returns the ways in which a file may change and keep its ctime. One that was mapped after the search has a later ctime.
+func (m mappings) doubts(f found, now time.Time) (traits int64) {
+	v := f.version
+	grain := 2 * tick
+	if v.ctime%1e9 == 0 {
+		grain += time.Second // this file system has whole seconds
+	}
+	if v.ctime >= now.UnixNano()-int64(grain) {
+		traits |= fresh
+	}
+	if v.isRegular() && (len(m.writersOf(f.path, v, f.in.device)) > 0 || v.ctime >= m.at.UnixNano()-int64(writeTime)) {
+		traits |= restless
+	}
+	return traits
+}
+
+// budget is the number of bytes that the holder may still read for checksums.
+type budget int64
+
+func (b *budget) spend(v version) bool {
+	const holesMax = 1 << 30
+	if !v.isRegular() || v.size >= int64(*b)-openCost || v.size-v.allocated > holesMax {
+		return false
+	}
+	*b -= budget(v.size + openCost)
+	return true
+}
+
+// sumBudget returns how many bytes the last copy reads of files that seem unchanged.
+func sumBudget(d dir) budget {
+	var s unix.Statfs_t
+	_ = unix.Fstatfs(int(d), &s) // then the type is unknown
+	switch uint32(s.Type) {
+	case unix.TMPFS_MAGIC: // even the first write through memory may set no time
+		return math.MaxInt64
+	case unix.OVERLAYFS_SUPER_MAGIC: // it may lie on tmpfs
+		return 1 << 30
+	}
+	return 32 << 20
+}
+
+// checksum joins the two CRCs that processors compute quickly.
+type checksum struct{ ieee, castagnoli uint32 }
+
+func (c *checksum) add(data []byte) {
+	c.ieee = crc32.Update(c.ieee, crc32.IEEETable, data)
+	c.castagnoli = crc32.Update(c.castagnoli, crc32.MakeTable(crc32.Castagnoli), data)
+}
+
+// value is never 0.
+func (c *checksum) value() int64 { return int64(c.ieee)<<32 | int64(c.castagnoli) | 1 }
+
+// scanner reads whole files.
+type scanner struct {
+	advance func() error // is called for each piece
+	buffer  []byte
+}
+
+func (s *scanner) scan(d dir, name string, use func([]byte)) error {
+	fd, err := d.open(name, unix.O_NONBLOCK|unix.O_NOCTTY)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = unix.Close(fd) }()
+	if s.buffer == nil {
+		s.buffer = make([]byte, 128<<10)
+	}
+	for {
+		n, err := unix.Read(fd, s.buffer)
+		if n <= 0 {
+			return err
+		}
+		use(s.buffer[:n])
+		if err := s.advance(); err != nil {
+			return err
+		}
+	}
+}
+
+func (s *scanner) sum(d dir, name string) (int64, error) {
+	var sum checksum
+	err := s.scan(d, name, sum.add)
+	return sum.value(), err
+}
+
+// identify returns a text that is equal only for equal contents.
+func (s *scanner) identify(t *tree, path string, v version) (string, error) {
+	d, name, err := t.parent(path)
+	if err != nil {
+		return "", err
+	}
+	if !v.isRegular() {
+		return d.readlink(name)
+	}
+	hash := sha256.New()
+	err = s.scan(d, name, func(piece []byte) { hash.Write(piece) })
+	return string(hash.Sum(nil)), err
+}

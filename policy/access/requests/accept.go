@@ -1,0 +1,33 @@
+package requests
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble/fault"
+)
+
+// WhyNotAccept says why the data of a node can't be accepted now, or returns "". A job may have an owner whose runs are refused.
+func WhyNotAccept(a *status.App, n node.Name) string {
+	switch {
+	case !slices.Contains(slices.Concat(a.Nodes...), n):
+		return fmt.Sprintf("%s is not in the list of %s", n, a.Name)
+	case a.Node == n && a.Job == nil:
+		return fmt.Sprintf("%s is %s on %s, so that data is the current one already", a.Name, a.State, n)
+	case a.Node != "" && a.Node != n:
+		return fmt.Sprintf("%s is %s on %s, with its current data. To give that data up, run first: regent stop %[1]s", a.Name, a.State, a.Node)
+	case a.Cause == status.CauseProof:
+		return fmt.Sprintf("%s may still run. See: regent why %[1]s", a.Name)
+	case isBlocked(a): // the request is also a reset, which would lift a block
+		return fmt.Sprintf("%s is blocked by a failed cleanup or unmount. Resolve that first. See: regent why %[1]s", a.Name)
+	}
+	return ""
+}
+
+// isBlocked reports whether a failed cleanup or unmount keeps the app from all nodes. The cause alone does not say so: an app
+// also has it if the failure bars only one node, and no other is able.
+func isBlocked(a *status.App) bool {
+	return a.Cause == status.CauseCleanup && fault.OfApp(a.Fault, a.Error).Blocks()
+}

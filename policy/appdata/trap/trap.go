@@ -1,0 +1,86 @@
+// Package trap (not for users) says what would go wrong when an app moves, although its start succeeds: a standby would not find its data,
+// or the service keeps its latest writes in memory. Begin with Judge. Sight finds the state of any app, and services.go
+// has what no look can show.
+package trap
+
+import (
+	"fmt"
+	"slices"
+)
+
+// App is what one machine knows about an app that may move.
+type App struct {
+	Service  Service // the zero value for most apps
+	Settings Settings
+	Host     string
+
+	Commands, Before [][]string // of a unit: ExecStart and ExecStartPre
+
+	Dirs   []string          // the directories near the top of the app's data for which MayNameHost is true
+	Mnesia map[string][]byte // the beginning of each file Schema there, by its directory
+	State  []Place           // outside the data, on this machine
+	Keys   Keys
+
+	Moves  func(file string) bool // the keys data, mount or disposable cover the file
+	Copies func(file string) bool // regent copies the file to the standbys
+}
+
+// Findings are the results for one app. Each sentence has the cause, and after the first full stop the cure.
+type Findings struct {
+	Empty    []string // why the app would start on a standby without its data
+	Stranded []string // the directories with that data
+	Notes    []string // what only "regent apply" says
+}
+
+// remarkMax is how many bytes of a remark reach the other nodes.
+const remarkMax = 512
+
+// Remark returns the first reason why the app would start empty, or "".
+func (f Findings) Remark() string {
+	switch {
+	case len(f.Empty) == 0:
+		return ""
+	case len(f.Empty[0]) > remarkMax:
+		return "it would start on another machine without its data. To see why, run: regent apply --dry-run"
+	}
+	return f.Empty[0]
+}
+
+// Judge returns the traps that are not cured.
+func Judge(a App) (f Findings) {
+	if len(a.State) > 0 {
+		f.Empty = append(f.Empty, a.Keys.advise(a.State))
+	}
+	for _, p := range a.State {
+		f.Stranded = append(f.Stranded, p.Path)
+	}
+	var traps []trap
+	for _, t := range slices.Concat(a.Service.traps, trapsOfAnyUnit) {
+		if t.isOpen(a) {
+			traps = append(traps, t)
+		}
+	}
+	// The service's own line about host names has the better cure, and makes all machines say the same.
+	own := slices.IndexFunc(traps, func(t trap) bool { return t.isHostName })
+	dir, name := a.dirOfHost()
+	isSure := name != ""
+	if isSure {
+		f.Stranded = append(f.Stranded, dir)
+	}
+	switch {
+	case isSure && own >= 0:
+		f.Empty = append(f.Empty, traps[own].text)
+		traps = slices.Delete(traps, own, own+1)
+	case isSure:
+		f.Empty = append(f.Empty, fmt.Sprintf("its data %q belongs to the Erlang node %s, so it would not load on a host with another name. "+
+			"Write that whole name into the app's command or variables, as in -sname %[2]s, or set hostname in a Compose file. "+
+			"If the app no longer uses that directory, move it out of the data", dir, name))
+	case dir != "" && own < 0:
+		f.Notes = append(f.Notes, fmt.Sprintf("its data %q has the name of this machine. "+
+			"If the app takes that name from the machine, it starts empty on another one, so set a fixed name in its settings", dir))
+	}
+	for _, t := range traps {
+		f.Notes = append(f.Notes, t.text)
+	}
+	return f
+}

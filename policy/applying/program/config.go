@@ -1,0 +1,88 @@
+package program
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/job/calendar"
+	"github.com/regent/regent/policy/node"
+)
+
+// Function is a function of the program, without its code.
+type Function struct {
+	Name  string
+	IsJob bool
+	Cron  string
+}
+
+// Check checks the name and the times.
+func (f Function) Check() error {
+	if _, err := policy.ParseApp(f.Name); err != nil || !f.IsJob {
+		return err
+	}
+	if _, err := calendar.Parse(f.Cron); err != nil {
+		return fmt.Errorf("the cron line %q: %w", f.Cron, err)
+	}
+	return nil
+}
+
+// Timing has the fields Lease and Grace, with their defaults.
+type Timing struct{ Lease, Grace time.Duration }
+
+const (
+	defaultGrace = 2 * time.Second
+	defaultRest  = 18 * time.Second // of the lease, beside the grace
+)
+
+// NewTiming sets the defaults, and checks that the lease has room for the grace.
+func NewTiming(lease, grace time.Duration) (Timing, error) {
+	t := Timing{Grace: cmp.Or(grace, defaultGrace)}
+	t.Lease = cmp.Or(lease, t.Grace+defaultRest)
+	switch shortest := t.Grace + policy.EmbeddedTTL; {
+	case t.Grace < time.Millisecond:
+		return t, fmt.Errorf("a Grace of %v is too short. Give it a unit, as in 2*time.Second", t.Grace)
+	case t.Lease < shortest:
+		return t, fmt.Errorf("a Lease of %v is too short for a Grace of %v. Raise Lease to %v or more, or lower Grace", t.Lease, t.Grace, shortest)
+	case t.Lease > policy.TTLMax:
+		return t, fmt.Errorf("a Lease of %v is too long: the limit is %v, and includes Grace. Lower Lease or Grace", t.Lease, policy.TTLMax)
+	}
+	return t, nil
+}
+
+// Config returns the configuration as YAML. Each function gets all peers as its nodes, so none is a local app.
+func Config(peers Peers, timing Timing, functions []Function) []byte {
+	var hosts, addresses, apps []string
+	for _, p := range peers.All {
+		if entry := fmt.Sprintf("%q: %q", p.Node.Host(), p.host); p.Node.Host() != p.host && !slices.Contains(hosts, entry) {
+			hosts = append(hosts, entry)
+		}
+		if p.needsAddress() {
+			addresses = append(addresses, fmt.Sprintf("%q: {client: %q, cluster: %q}", p.Node, p.address(0), p.address(routeOffset)))
+		}
+	}
+	for _, f := range functions {
+		keys := fmt.Sprintf("nodes: %s, stop: {timeout: %dms}", list(peers.nodes()), max(config.DefaultStopTimeout, timing.Grace).Milliseconds())
+		if f.IsJob {
+			keys += fmt.Sprintf(", schedule: {cron: %q, zone: UTC}", f.Cron)
+		}
+		apps = append(apps, fmt.Sprintf("%q: {%s}", f.Name, keys))
+	}
+	return fmt.Appendf(nil, "servers: %s\nlease: %dms\nhosts: %s\naddresses: %s\napps: %s\n",
+		list(peers.voters()), timing.Lease.Milliseconds(), mapping(hosts), mapping(addresses), mapping(apps))
+}
+
+func list(names []node.Name) string {
+	var quoted []string
+	for _, n := range names {
+		quoted = append(quoted, strconv.Quote(string(n)))
+	}
+	return "[" + strings.Join(quoted, ", ") + "]"
+}
+
+func mapping(entries []string) string { return "{" + strings.Join(entries, ", ") + "}" }

@@ -135,7 +135,7 @@ func ReadCookie(path string, insecure bool) (c Cookie, err error) {
 }
 
 // LoadCookie is like ReadCookie, but makes a missing file, with 256 random bits and mode 0400. If
-// several processes do this at once, all get the same cookie: only the first os.Link succeeds.
+// several processes do this at once, all get the same cookie: only the first one creates the file.
 func LoadCookie(path string, insecure bool) (Cookie, error) {
 	if c, err := ReadCookie(path, insecure); !errors.Is(err, fs.ErrNotExist) {
 		return c, err
@@ -143,8 +143,8 @@ func LoadCookie(path string, insecure bool) (Cookie, error) {
 	var random [32]byte
 	_, _ = rand.Read(random[:]) // never fails
 	text := randomPrefix + base64.RawURLEncoding.EncodeToString(random[:]) + "\n"
-	if err := writeAtomically(path, []byte(text), 0o400, os.Link); err != nil && !errors.Is(err, fs.ErrExist) {
-		return Cookie{}, fmt.Errorf("cookie file %s: create: %w", path, err)
+	if err := disk.Write(path, []byte(text), disk.Options{Mode: 0o400, KeepOld: true}); err != nil && !errors.Is(err, fs.ErrExist) {
+		return Cookie{}, fmt.Errorf("cookie file %s: create: %w", path, withoutPath(err))
 	}
 	return ReadCookie(path, insecure)
 }

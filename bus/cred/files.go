@@ -14,6 +14,7 @@ import (
 
 	"github.com/nats-io/jwt/v2"
 
+	"github.com/regent/regent/internal/host/disk"
 	"github.com/regent/regent/policy/access"
 )
 
@@ -177,21 +178,7 @@ func ReadRole(a Access) (who Grant, key string, ok bool) {
 
 // WriteSecret atomically replaces a file. The new file has mode 0600.
 func WriteSecret(path string, data []byte) error {
-	return writeAtomically(path, data, 0o600, os.Rename)
-}
-
-// writeAtomically writes a temporary file and then moves it to path, so that nobody sees half a file.
-func writeAtomically(path string, data []byte, mode fs.FileMode, move func(temporary, path string) error) error {
-	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*")
-	if err != nil {
-		return withoutPath(err)
-	}
-	defer func() { _ = os.Remove(f.Name()) }()
-	_, err = f.Write(data)
-	if err := errors.Join(err, f.Chmod(mode), f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	return move(f.Name(), path)
+	return withoutPath(disk.Write(path, data, disk.Options{Mode: 0o600}))
 }
 
 func createSecret(path string, data []byte) error {
@@ -200,7 +187,7 @@ func createSecret(path string, data []byte) error {
 		return err
 	}
 	_, err = f.Write(data)
-	return cmp.Or(err, f.Close())
+	return errors.Join(err, f.Close())
 }
 
 // withoutPath removes operation and path from an error, because the caller adds them.

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"runtime"
 	"syscall"
 )
@@ -25,32 +24,6 @@ func ReadJSON(path string, v any) (found bool, err error) {
 		return false, nil
 	}
 	return true, cmp.Or(err, json.Unmarshal(text, v))
-}
-
-// Replace replaces a file. After a crash, either the old or the new file is there.
-func Replace(path string, data []byte) error { return ReplaceVia(path+".next", path, data) }
-
-// ReplaceVia is like Replace. The caller names the temporary file.
-func ReplaceVia(temporary, path string, data []byte) error {
-	if err := WriteSynced(temporary, data); err != nil {
-		return err
-	}
-	if err := os.Rename(temporary, path); err != nil {
-		return err
-	}
-	return SyncDir(filepath.Dir(path))
-}
-
-// WriteSynced writes a file that only this user can read, and returns when the data is safely on the disk.
-func WriteSynced(path string, data []byte) error {
-	file, err := os.OpenFile(path, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	if _, err = file.Write(data); err == nil {
-		err = file.Sync()
-	}
-	return errors.Join(err, file.Close())
 }
 
 // SyncDir makes the changes in a directory survive a power failure. It does nothing where directories have no sync.

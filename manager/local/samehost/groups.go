@@ -19,6 +19,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/regent/regent/internal/host/disk"
 	"github.com/regent/regent/internal/host/private"
 	"github.com/regent/regent/policy"
 )
@@ -203,13 +204,18 @@ func (g *Groups) compactLocked() {
 	for _, group := range g.live {
 		content = append(content, group.line(lineAdd)...)
 	}
-	file, err := os.OpenFile(g.path+".next", os.O_CREATE|os.O_TRUNC|os.O_WRONLY|os.O_APPEND, 0o600)
+	draft, err := disk.NewDraft(g.path, content, disk.Options{Temporary: g.path + ".next", NoSync: true})
 	if err != nil {
 		return
 	}
-	if _, err := file.Write(content); err != nil || os.Rename(file.Name(), g.path) != nil {
+	// Open it first. If that failed after the commit, new groups would go to a file that nobody reads.
+	file, err := os.OpenFile(draft.Name(), os.O_WRONLY|os.O_APPEND, 0)
+	if err != nil {
+		_ = draft.Discard()
+		return
+	}
+	if draft.Commit() != nil {
 		_ = file.Close()
-		_ = os.Remove(file.Name())
 		return
 	}
 	_ = g.file.Close()

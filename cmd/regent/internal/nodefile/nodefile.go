@@ -19,6 +19,7 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/host/disk"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
 )
@@ -127,16 +128,9 @@ func Find(cluster, cookieFile string) ([]File, error) {
 // a file. The returned function deletes the file.
 func Write(f File) (remove func(), err error) {
 	f.PID, f.StartTime = os.Getpid(), startTime(os.Getpid())
-	dir, path := dirs()[0], f.path()
-	temp := path + "." + strconv.Itoa(f.PID)
+	path := f.path()
 	body, _ := json.Marshal(f) // text and numbers can always be encoded
-	if err = cmp.Or(os.MkdirAll(dir, 0o700), check(dir)); err == nil {
-		defer func() { _ = os.Remove(temp) }() // does nothing after the rename
-		if err = os.WriteFile(temp, append(body, '\n'), 0o600); err == nil {
-			err = os.Rename(temp, path)
-		}
-	}
-	if err != nil {
+	if err := write(path, append(body, '\n')); err != nil {
 		return nil, fmt.Errorf("write node file: %w", err)
 	}
 	return func() {
@@ -144,6 +138,17 @@ func Write(f File) (remove func(), err error) {
 			_ = os.Remove(path) // if this fails, the next List removes the file
 		}
 	}, nil
+}
+
+func write(path string, body []byte) error {
+	dir := filepath.Dir(path)
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	if err := check(dir); err != nil {
+		return err
+	}
+	return disk.Write(path, body, disk.Options{NoSync: true})
 }
 
 // check returns an error if another user could have written into the directory.

@@ -3,8 +3,6 @@ package apps
 // How is a configuration file replaced?
 
 import (
-	"cmp"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -46,53 +44,22 @@ func findConfigFile(name string) (f configFile, err error) {
 	return f, err
 }
 
-// draft writes the content into a new file beside f.
-func (f configFile) draft(content []byte) (path string, _ error) {
-	path = filepath.Join(filepath.Dir(f.path), ".regent-"+rand.Text())
-	file, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
-	if err != nil {
-		return "", err
-	}
-	if disk.HasOwners {
-		err = file.Chown(disk.Owner(f.info), disk.Group(f.info))
-	}
-	if err == nil {
-		_, err = file.Write(content)
-	}
-	if err == nil {
-		err = file.Chmod(f.info.Mode().Perm())
-	}
-	if err == nil {
-		err = file.Sync()
-	}
-	closeErr := file.Close()
-	if err = cmp.Or(err, closeErr); err != nil {
-		_ = os.Remove(path)
-	}
-	return path, err
-}
-
 // try returns why this content could not replace the file.
 func (f configFile) try(content []byte) error {
 	if info, err := os.Lstat(f.path + applying.BackupSuffix); err == nil && info.IsDir() {
 		return fmt.Errorf("%s%s is a directory", f.path, applying.BackupSuffix)
 	}
-	path, err := f.draft(content)
+	draft, err := disk.NewDraft(f.path, content, disk.Options{Like: f.info})
 	if e, failed := errors.AsType[*fs.PathError](err); failed { // the name of the draft would only confuse
 		return fmt.Errorf("%s a file in %s: %w", e.Op, filepath.Dir(f.path), e.Err)
 	}
-	return cmp.Or(err, os.Remove(path))
+	if err != nil {
+		return err
+	}
+	return draft.Discard()
 }
 
 // put writes the file, or its backup. After a crash, either the old or the new content is there.
 func (f configFile) put(suffix string, content []byte) error {
-	path, err := f.draft(content)
-	if err != nil {
-		return err
-	}
-	if err := os.Rename(path, f.path+suffix); err != nil {
-		_ = os.Remove(path)
-		return err
-	}
-	return disk.SyncDir(filepath.Dir(f.path))
+	return disk.Write(f.path+suffix, content, disk.Options{Like: f.info})
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/host/disk"
 	"github.com/regent/regent/internal/host/procinfo"
 	"github.com/regent/regent/manager/internal/resource/systemd"
 )
@@ -174,10 +175,7 @@ func (w *watch) publish() error {
 	if bytes.Equal(text, w.reported) {
 		return nil
 	}
-	err := os.WriteFile(file+".new", text, 0o600)
-	if err == nil {
-		err = os.Rename(file+".new", file)
-	}
+	err := disk.Write(file, text, disk.Options{Temporary: file + ".new", NoSync: true})
 	if err == nil {
 		w.reported = text
 	}

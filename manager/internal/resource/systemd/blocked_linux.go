@@ -5,7 +5,6 @@ package systemd
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -75,15 +74,7 @@ func InstallFile(path, text string) (changed bool, _ error) {
 		return false, err
 	}
 	// A crash must not leave an empty gate. Two keepers may write the explainer at once, so each has its own temporary file.
-	temporary, err := os.CreateTemp(filepath.Dir(path), ".regent-*")
-	if err != nil {
-		return false, err
-	}
-	defer func() { _ = os.Remove(temporary.Name()) }() // it is gone after a success
-	if err := errors.Join(temporary.Chmod(0o644), temporary.Close()); err != nil {
-		return false, err
-	}
-	return true, disk.ReplaceVia(temporary.Name(), path, []byte(text))
+	return true, disk.Write(path, []byte(text), disk.Options{Mode: 0o644})
 }
 
 // ReloadIfRunning makes systemd read its files. A package may also be removed where no systemd runs.

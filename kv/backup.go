@@ -97,7 +97,7 @@ func (s *Store) restore(ctx context.Context, e Entry, dryRun bool) (Restored, er
 		if err != nil {
 			return Restored{}, err
 		}
-		value, r, err := merge(now, e)
+		value, r, err := s.merge(now, e)
 		if err != nil || !r.Changed || dryRun {
 			return r, err
 		}
@@ -109,7 +109,7 @@ func (s *Store) restore(ctx context.Context, e Entry, dryRun bool) (Restored, er
 }
 
 // merge combines a key's current value with the backup's. The new value is valid only if r.Changed is set.
-func merge(now message, e Entry) (value []byte, r Restored, err error) {
+func (s *Store) merge(now message, e Entry) (value []byte, r Restored, err error) {
 	switch key, isRecord := keyOf(e.Key); {
 	case belongsToItsBucket(e.Key):
 		r.What = "skipped: it belongs to the old bucket"
@@ -137,10 +137,10 @@ func merge(now message, e Entry) (value []byte, r Restored, err error) {
 		}
 		r = Restored{Changed: true, What: fmt.Sprintf("written: the name is free, and its next epoch is above %d", old.Epoch+policy.RestoreGap)}
 		value, err = policy.EncodeJSON(GlobalName{Name: old.Name, Epoch: old.Epoch + policy.RestoreGap})
-	case now.value() == nil && isJob(e.Key):
-		return restoredJob(e)
-	case now.value() == nil && isStamps(e.Key):
-		return restoredStamps(e)
+	case now.value() == nil && s.jobs.has(e.Key):
+		return s.restoredJob(e)
+	case now.value() == nil && s.stamps.has(e.Key):
+		return s.restoredStamps(e)
 	case now.value() == nil:
 		value, r = e.Value, Restored{Changed: true, What: "written"}
 	default:

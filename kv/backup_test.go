@@ -109,7 +109,7 @@ func TestRestoreKeepsTheLaterOrder(t *testing.T) {
 		{message{Seq: 7, Data: order(policy.OrderStop, 2)}, order(policy.OrderStop, 2), "has this record already"},
 		{message{}, []byte("{"), "unusable"},
 	} {
-		_, r, err := merge(tt.now, Entry{Key: "run.a", Revision: 1, Value: tt.backup})
+		_, r, err := newStore(nil, Options{}).merge(tt.now, Entry{Key: "run.a", Revision: 1, Value: tt.backup})
 		if err != nil || !strings.Contains(r.What, tt.want) || r.Changed != strings.HasPrefix(tt.want, "written") {
 			t.Errorf("%s over %s: %+v, %v", tt.backup, tt.now.Data, r, err)
 		}
@@ -117,7 +117,7 @@ func TestRestoreKeepsTheLaterOrder(t *testing.T) {
 }
 
 func TestRestoredNameIsFreeAndSkipsEpochs(t *testing.T) {
-	value, r, err := merge(message{}, Entry{Key: nameKey("db"), Value: []byte(`{"name":"db","pid":"p","node":"n1@h","epoch":3,"v":1}`)})
+	value, r, err := newStore(nil, Options{}).merge(message{}, Entry{Key: nameKey("db"), Value: []byte(`{"name":"db","pid":"p","node":"n1@h","epoch":3,"v":1}`)})
 	var n GlobalName
 	if err != nil || !r.Changed || json.Unmarshal(value, &n) != nil || n.Name != "db" || n.Node != "" || n.Epoch != 3+policy.RestoreGap {
 		t.Errorf("%s, %+v, %v", value, r, err)

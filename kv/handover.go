@@ -26,7 +26,7 @@ func isHandover(key string) bool { return strings.HasPrefix(key, handoverPrefix)
 // WatchedHandover returns the handover of an app that Watch has seen last, and its revision. It sends no request.
 // If unread is true, the key exists, but only ReadHandover can tell its value.
 func (s *Store) WatchedHandover(app policy.App) (_ policy.Handover, _ policy.Revision, unread bool) {
-	m := lastSeen(&s.handovers, handoverKey(app))
+	m := s.handovers.lastSeen(app)
 	return decodeHandover(app, m.value()), m.Seq, m.unread
 }
 

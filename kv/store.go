@@ -22,6 +22,9 @@ import (
 
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/appdata"
+	"github.com/regent/regent/policy/job"
+	"github.com/regent/regent/policy/standby"
 	"github.com/regent/regent/policy/voters/replica"
 )
 
@@ -79,9 +82,15 @@ type Store struct {
 	events  stream
 	prefix  string // subject prefix of all keys
 
-	singletons, handovers, jobs, stamps, standbys, settings sync.Map // key → the message that Watch has seen last
+	handovers *sideKeys
+	jobs      *table[job.Record]
+	stamps    *table[appdata.Record]
+	standbys  *table[standby.Record]
+	settings  *table[standby.Settings]
+	sides     []*sideKeys // those of all the above
 
 	decodedSettings sync.Map // policy.App → decodedSettings
+	singletons      sync.Map // key → the message that Watch has seen last
 	listed          sync.Map // like singletons, but only the present keys, with the times of their writes
 
 	batcher  batcher
@@ -102,6 +111,12 @@ func newStore(nc *nats.Conn, opts Options) *Store {
 	s.records, s.events = client, client
 	s.records.name, s.events.name = "KV_"+s.Bucket(), HistoryStream(opts.Cluster)
 	s.prefix = "$KV." + s.Bucket() + "."
+	s.handovers = &sideKeys{prefix: handoverPrefix}
+	s.jobs = jobTable(s)
+	s.stamps = stampsTable(s)
+	s.standbys = standbyTable(s)
+	s.settings = settingsTable(s)
+	s.sides = []*sideKeys{s.handovers, &s.jobs.sideKeys, &s.stamps.sideKeys, &s.standbys.sideKeys, &s.settings.sideKeys}
 	s.cookies.Store(&cookies{opts.Fingerprint, opts.Accepted})
 	s.identity.Store(&opts.Remembered)
 	return s

@@ -125,18 +125,13 @@ func (w *watch) load(ctx context.Context) error {
 		w.store.floor.Store(uint64(max(r.Floor, w.store.EpochFloor()))) // a rollback may bring a lower one
 	}
 	w.renewals, w.redundant = renewals{}, w.store.Redundant()
-	w.store.handovers.Clear()
 	for key := range w.store.listed.Range {
 		if snap.newest[key.(string)].Seq == 0 {
 			w.store.listed.Delete(key)
 		}
 	}
-	for _, watched := range []*sync.Map{&w.store.jobs, &w.store.stamps, &w.store.standbys, &w.store.settings} {
-		for key := range watched.Range { // the others must never seem absent
-			if _, found := snap.newest[key.(string)]; !found {
-				watched.Delete(key)
-			}
-		}
+	for _, side := range w.store.sides {
+		side.dropMissing(snap)
 	}
 	v := policy.View{Snapshot: true, Identity: w.identity, Seq: w.seq, Floor: w.store.EpochFloor()}
 	for _, key := range slices.Sorted(maps.Keys(snap.newest)) {
@@ -151,20 +146,10 @@ func (w *watch) add(v *policy.View, key string, m message) {
 	if strings.HasPrefix(key, singletonPrefix) {
 		w.store.noteSingleton(key, m)
 	}
-	if isHandover(key) {
-		w.store.handovers.Store(key, m)
-	}
-	if isJob(key) {
-		w.store.jobs.Store(key, m)
-	}
-	if isStamps(key) {
-		w.store.stamps.Store(key, m)
-	}
-	if isStandby(key) {
-		w.store.standbys.Store(key, m)
-	}
-	if isSettings(key) {
-		w.store.settings.Store(key, m)
+	for _, side := range w.store.sides {
+		if side.has(key) {
+			side.seen.Store(key, m)
+		}
 	}
 	if k, ok := keyOf(key); ok {
 		v.Records = append(v.Records, w.renewals.record(k, m))

@@ -9,6 +9,7 @@ import (
 
 	"github.com/regent/regent"
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/tests/kit/wait"
 )
 
@@ -68,7 +69,7 @@ func (d *deployment) awaitWell(want string) {
 			}
 		}
 		got := strings.Join(apps, ", ")
-		return fmt.Sprint(got, doc.Troubles(), err), got == want && len(doc.Troubles()) == 0 && len(doc.Apps) == len(apps)+1
+		return fmt.Sprint(got, explain.Troubles(&doc), err), got == want && len(explain.Troubles(&doc)) == 0 && len(doc.Apps) == len(apps)+1
 	})
 }
 

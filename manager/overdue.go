@@ -9,6 +9,7 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/job"
 	"github.com/regent/regent/policy/status"
 )
@@ -28,7 +29,7 @@ func (r *reporter) watchOverdue(ctx context.Context) {
 		for _, a := range doc.Apps {
 			if a.Job != nil && a.Job.Overdue && !a.InRun() && told[a.Name] != a.Job.Next {
 				told[a.Name] = a.Job.Next
-				r.agent.Note(audit.Event{Type: audit.JobOverdue, App: a.Name, Warning: true, Detail: doc.JobProblems(&a)[0]})
+				r.agent.Note(audit.Event{Type: audit.JobOverdue, App: a.Name, Warning: true, Detail: explain.JobProblems(&doc, &a)[0]})
 			}
 		}
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/regent/regent/manager/web"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/candidate"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/job"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
@@ -191,7 +192,7 @@ func (r *reporter) Values() web.Values {
 	doc, st, a := r.sharedStatus(httpStatusAge), r.agent.Status(), r.agent.Stats()
 	return web.Values{
 		Version: r.opts.Version, Cluster: r.opts.Cluster, Status: st, Now: clock{}.Now(), Quorum: doc.Quorum, Singletons: doc.Singletons,
-		Troubles:   doc.Troubles(),
+		Troubles:   explain.Troubles(&doc),
 		Jobs:       slices.DeleteFunc(slices.Clone(doc.Apps), func(a status.App) bool { return a.Job == nil }),
 		Used:       map[string]float64{"lease": r.leaseUsed(st.Renewal), "specification": float64(specSize(st.Specs)) / specMax},
 		EventsLost: a.EventsLost, EventsWaiting: a.EventsWaiting,

@@ -12,6 +12,7 @@ import (
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/access/requests"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/policy/trouble"
@@ -87,7 +88,7 @@ func (c *client) accept(ctx context.Context, r service.Request, on node.Name, ye
 func lossText(doc *status.Document, a *status.App, on node.Name) (text string) {
 	c := a.Candidates[max(slices.IndexFunc(a.Candidates, func(c status.Candidate) bool { return c.Node == on }), 0)]
 	if c.Standing == status.StandingNoData || c.Standing == status.StandingIncomplete || c.Standing == status.StandingFailed {
-		text = oneLine(c.Sentence()) + ".\n"
+		text = oneLine(explain.CandidateSentence(c)) + ".\n"
 	}
 	for _, member := range doc.Apps {
 		copied := member.Candidate(on).Copy
@@ -100,10 +101,10 @@ func lossText(doc *status.Document, a *status.App, on node.Name) (text string) {
 		return text + fmt.Sprintf("%s would start on %s without that state, which stays on %s. Nothing brings it back by itself.\n", a.Name, on, a.DataOn)
 	}
 	lost := "Whatever the app has written that is not in this data"
-	if c.Lag() > 0 {
-		lost += fmt.Sprintf(" (it is %s)", trouble.Behind(c.Lag()))
+	if explain.Lag(c) > 0 {
+		lost += fmt.Sprintf(" (it is %s)", trouble.Behind(explain.Lag(c)))
 	}
-	if doc.Copier(a) == trouble.ByRegent {
+	if explain.Copier(doc, a) == trouble.ByRegent {
 		return text + fmt.Sprintf("%s would start on the data that %s has. %s will be missing.\nThe other nodes then get a copy of this data, and set aside the files that it would destroy.\n", a.Name, on, lost)
 	}
 	return text + fmt.Sprintf("%s would start on the data that %s has. %s will be lost\nas soon as the other copies are overwritten. If another machine has newer data, save that first.\n", a.Name, on, lost)

@@ -18,6 +18,7 @@ import (
 	"github.com/regent/regent/policy/applying"
 	"github.com/regent/regent/policy/applying/rollout"
 	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -303,7 +304,7 @@ func (c *client) carryOut(ctx context.Context, doc *status.Document, plan rollou
 	if slices.ContainsFunc(errs, leavesWork) || ctx.Err() != nil {
 		warnf(c.command, "the change may be half done. To finish it, run again: regent apply")
 	}
-	return cmp.Or(joinErrors(errs), requestError(doc.NodeForOrders(), "apply", context.Cause(ctx)))
+	return cmp.Or(joinErrors(errs), requestError(explain.NodeForOrders(doc), "apply", context.Cause(ctx)))
 }
 
 var errFailedBefore = errors.New("had failed before this command, and still does not start")
@@ -348,10 +349,10 @@ func (c *client) reconfigure(ctx context.Context, doc *status.Document, plan rol
 		return err
 	}
 	if ctx.Err() != nil { // some stops may not have begun
-		return requestError(doc.NodeForOrders(), "apply", context.Cause(ctx))
+		return requestError(explain.NodeForOrders(doc), "apply", context.Cause(ctx))
 	}
 	if plan.Specs != nil {
-		if err := c.ask(ctx, doc.NodeForOrders(), service.Request{Verb: service.VerbConfig, Apps: plan.Specs}, nil); err != nil {
+		if err := c.ask(ctx, explain.NodeForOrders(doc), service.Request{Verb: service.VerbConfig, Apps: plan.Specs}, nil); err != nil {
 			return err
 		}
 		if err := printf(c.command, "the cluster has the new lists, timeouts and rules\n"); err != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/policy/trouble"
@@ -62,7 +63,7 @@ it is started again on the best node of its list, for example when that node res
 func (c *client) moveToNextBest(ctx context.Context, doc *status.Document, a *status.App, r service.Request) error {
 	doc = c.withFreshGroup(ctx, doc, a.Name)
 	a = cmp.Or(doc.FindApp(a.Name), a)
-	next := doc.Successor(a)
+	next := explain.Successor(doc, a)
 	switch {
 	case a.Local():
 		return failure("takeover", "%s is a local app, so it can't move", a.Name)
@@ -86,8 +87,8 @@ func lagText(before *status.App, n node.Name) string {
 	if before != nil {
 		for _, c := range before.Candidates {
 			catchesUp := before.DataOn != "" && !c.Incomplete // the move has copied the rest
-			if c.Node == n && c.Lag() > 0 && !catchesUp {
-				return ", whose data was " + trouble.Behind(c.Lag())
+			if c.Node == n && explain.Lag(c) > 0 && !catchesUp {
+				return ", whose data was " + trouble.Behind(explain.Lag(c))
 			}
 		}
 	}
@@ -97,7 +98,7 @@ func lagText(before *status.App, n node.Name) string {
 // notRunningError returns the error of a command that needs a running app. The hint says why the app does
 // not run, and what helps.
 func notRunningError(doc *status.Document, a *status.App, command string) error {
-	err := failure(command, "%s", doc.Explain(a).Now).withHint(doc.Explain(a).Rule)
+	err := failure(command, "%s", explain.WhyOf(doc, a).Now).withHint(explain.WhyOf(doc, a).Rule)
 	if !doc.Quorum.OK {
 		err.Code = exitNoCluster
 	}

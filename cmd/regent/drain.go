@@ -13,6 +13,7 @@ import (
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -86,19 +87,19 @@ func printDrainPlan(cmd *cobra.Command, doc *status.Document, r service.Request)
 	if !doc.Quorum.OK {
 		return &ExitError{Code: exitNoCluster, What: "drain", Err: fmt.Errorf("%s", doc.Quorum.Problem())}
 	}
-	steps, cause := doc.StepsOfDrain(policy.Order{Name: string(r.Node), Force: r.Force, LoseData: r.LoseData})
+	steps, cause := explain.StepsOfDrain(doc, policy.Order{Name: string(r.Node), Force: r.Force, LoseData: r.LoseData})
 	err := printf(cmd, "%s\n%sthis was a dry run: nothing has changed\n", strings.Join(steps, "\n"), quorumWarning(doc, r.Node))
 	if err == nil && cause != "" {
 		err = failure("drain", "the drain would be refused").withHint(fmt.Sprintf("to see why, run: regent why %s. To stop such apps, add --force", cause))
 	} else if staying := staysWithData(doc, r.Node); err == nil && !r.Force && !r.LoseData && staying != nil {
-		err = failure("drain", "some apps would stay").withHint(trouble.MoveWithoutLoss(doc.Mover(staying)) + ". To accept the loss, add --lose-data")
+		err = failure("drain", "some apps would stay").withHint(trouble.MoveWithoutLoss(explain.Mover(doc, staying)) + ". To accept the loss, add --lose-data")
 	}
 	return err
 }
 
 // staysWithData returns an app of node n that has only standbys with incomplete copies, or nil.
 func staysWithData(doc *status.Document, n node.Name) *status.App {
-	successors := doc.Successors(n)
+	successors := explain.Successors(doc, n)
 	for i, a := range doc.Apps {
 		if a.Node == n && a.DataOn != "" && successors[a.Name] == "" {
 			return &doc.Apps[i]
@@ -146,7 +147,7 @@ func drainedText(before, after *status.Document, n node.Name) string {
 
 // quorumWarning returns a line if the quorum needs node n, and else "".
 func quorumWarning(doc *status.Document, n node.Name) string {
-	if problem := doc.QuorumLoss(n); problem != "" {
+	if problem := explain.QuorumLoss(doc, n); problem != "" {
 		return fmt.Sprintf("WARNING: don't stop %s now, because %s\n", n, problem)
 	}
 	return ""

@@ -10,6 +10,7 @@ import (
 
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/standby/rehearsal"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/policy/trouble"
@@ -21,7 +22,7 @@ func (c *client) mayReadLogs() bool {
 	return c.who.Role == "" || slices.Contains(c.who.Role.Verbs(), service.VerbLogs)
 }
 
-func (c *client) excerpts(ctx context.Context, doc *status.Document, wanted []status.WantedExcerpt) status.Excerpts {
+func (c *client) excerpts(ctx context.Context, doc *status.Document, wanted []explain.WantedExcerpt) explain.Excerpts {
 	if !c.mayReadLogs() {
 		return nil
 	}
@@ -29,12 +30,12 @@ func (c *client) excerpts(ctx context.Context, doc *status.Document, wanted []st
 }
 
 // excerptsOfTroubles explains the apps that fail the check.
-func (c *client) excerptsOfTroubles(ctx context.Context, doc *status.Document, troubles trouble.List) status.Excerpts {
+func (c *client) excerptsOfTroubles(ctx context.Context, doc *status.Document, troubles trouble.List) explain.Excerpts {
 	failing := troubles.At(trouble.Down, trouble.Degraded)
-	var wanted []status.WantedExcerpt
+	var wanted []explain.WantedExcerpt
 	for i := range doc.Apps {
 		if a := &doc.Apps[i]; slices.ContainsFunc(failing, func(t trouble.Trouble) bool { return t.App == a.Name }) {
-			wanted = append(wanted, a.ExcerptsOfFailures()...)
+			wanted = append(wanted, explain.ExcerptsOfFailures(a)...)
 		}
 	}
 	return c.excerpts(ctx, doc, wanted)
@@ -60,12 +61,12 @@ func (c *client) addLastLines(err error, began time.Time) {
 	if doc == nil {
 		return
 	}
-	var wanted []status.WantedExcerpt
+	var wanted []explain.WantedExcerpt
 	for _, name := range append(wordsOf(err.Error()), c.command.Flags().Args()...) {
 		if a := doc.FindApp(policy.App(name)); a != nil {
 			for _, member := range rehearsal.Group(a) {
 				if m := doc.FindApp(member); m != nil {
-					wanted = append(wanted, m.ExcerptsOfCommand(began)...)
+					wanted = append(wanted, explain.ExcerptsOfCommand(m, began)...)
 				}
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -13,7 +14,7 @@ import (
 func jobTable(d *status.Document, colours palette) string {
 	const resultsShown = 3
 	var rows [][]string
-	var tones []status.Tone
+	var tones []explain.Tone
 	for _, a := range d.Apps {
 		if a.Job == nil {
 			continue
@@ -29,8 +30,8 @@ func jobTable(d *status.Document, colours palette) string {
 		for _, r := range slices.Backward(a.Job.Results[max(len(a.Job.Results)-resultsShown, 0):]) {
 			last, outcomes = append(last, d.TimeText(r.Due)), append(outcomes, string(r.Outcome))
 		}
-		rows = append(rows, []string{string(a.Name), a.Job.ScheduleText(), next, cmp.Or(last...), oneLine(strings.Join(outcomes, ", "))})
-		tones = append(tones, d.AppTone(&a))
+		rows = append(rows, []string{string(a.Name), explain.ScheduleText(a.Job), next, cmp.Or(last...), oneLine(strings.Join(outcomes, ", "))})
+		tones = append(tones, explain.AppTone(d, &a))
 	}
 	if rows == nil {
 		return ""

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
@@ -23,7 +24,7 @@ const loseDataAtStart = "go on even if an app then fails over to an incomplete c
 // nodeForOrder returns the node that gets an order. That node checks whether a resume or an undrain would lose data, and
 // version 0.5.0 does not. So during an upgrade, these orders go to a node with the version of this command.
 func nodeForOrder(doc *status.Document, verb, version string) node.Name {
-	usual := doc.NodeForOrders()
+	usual := explain.NodeForOrders(doc)
 	if verb != service.VerbResume && verb != service.VerbUndrain || doc.FindNode(usual).Version == version {
 		return usual
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -34,7 +35,7 @@ commands still move apps, and an app that crashes still restarts on its node.`,
 		RunE: t.giveOrder(&r, func(_, after *status.Document) string {
 			text := fmt.Sprintf("paused for %v", time.Duration(duration))
 			if p := findPause(after, r.App); p != nil {
-				text = p.Sentence(time.Local)
+				text = explain.PauseSentence(*p, time.Local)
 			}
 			return text + "\n"
 		}),
@@ -89,7 +90,7 @@ func resumedText(before, after *status.Document, app policy.App) string {
 	}
 	if after != nil {
 		for _, p := range after.Pauses {
-			text.WriteString("still " + p.Sentence(time.Local) + "\n")
+			text.WriteString("still " + explain.PauseSentence(p, time.Local) + "\n")
 		}
 	}
 	return text.String()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
@@ -38,7 +39,7 @@ To preview a change of the configuration, run: regent apply FILE --dry-run`,
 				if err := checkNodesExist(doc, down); err != nil {
 					return err
 				}
-				plan := doc.Plan(down...)
+				plan := explain.PlanFor(doc, down...)
 				return printResult(cmd, plan, planText(&plan, paletteFor(cmd.OutOrStdout())))
 			})
 		},
@@ -81,34 +82,34 @@ func checkNodesExist(d *status.Document, nodes []node.Name) error {
 	return nil
 }
 
-func planText(p *status.Plan, colours palette) string {
+func planText(p *explain.Plan, colours palette) string {
 	var rows [][]string
-	var tones []status.Tone
+	var tones []explain.Tone
 	var notes strings.Builder
 	for _, f := range p.Apps {
-		now, then, down, t := string(f.Now), cmp.Or(string(f.Then), status.Join(f.LocalOn, " ")), "", status.Normal
+		now, then, down, t := string(f.Now), cmp.Or(string(f.Then), status.Join(f.LocalOn, " ")), "", explain.Normal
 		switch f.Fate {
-		case status.FateMoves:
-			if down, t = f.Downtime(), status.Warning; f.Reason != "" {
-				down, t = "maybe until repaired", status.Alarm
+		case explain.FateMoves:
+			if down, t = f.Downtime(), explain.Warning; f.Reason != "" {
+				down, t = "maybe until repaired", explain.Alarm
 			}
 			if f.Reason != "" || f.LagMS > 0 || f.TriesFirst != "" {
 				notes.WriteString(oneLine(f.Sentence()) + "\n")
 			}
-		case status.FateHomeless:
-			then, down, t = "no home", "until repaired", status.Alarm
+		case explain.FateHomeless:
+			then, down, t = "no home", "until repaired", explain.Alarm
 			if p.QuorumOK { // otherwise the first line gives the reason
 				notes.WriteString(oneLine(f.Sentence()) + "\n")
 			}
 		}
 		rows, tones = append(rows, []string{string(f.App), string(f.Fate), now, then, down}), append(tones, t)
 	}
-	if slices.Contains(tones, status.Warning) {
-		notes.WriteString("DOWN_FOR: " + status.DowntimeHelp + "\n")
+	if slices.Contains(tones, explain.Warning) {
+		notes.WriteString("DOWN_FOR: " + explain.DowntimeHelp + "\n")
 	}
 	head := fmt.Sprintf("without %s, %s", status.Join(p.Down, " and "), p.Quorum)
 	if !p.QuorumOK {
-		head = colours.paint(status.Alarm, head)
+		head = colours.paint(explain.Alarm, head)
 	}
 	return head + "\n\n" + colours.table("APP FATE NOW THEN DOWN_FOR", rows, tones) + notes.String()
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -68,7 +69,7 @@ const noColours palette = false
 
 func paletteFor(w io.Writer) palette { return palette(acceptsEscapes(w)) }
 
-func (p palette) paint(t status.Tone, line string) string {
+func (p palette) paint(t explain.Tone, line string) string {
 	if !p {
 		return line
 	}
@@ -76,7 +77,7 @@ func (p palette) paint(t status.Tone, line string) string {
 }
 
 // table returns a table with one tone for each row.
-func (p palette) table(heading string, rows [][]string, tones []status.Tone) string {
+func (p palette) table(heading string, rows [][]string, tones []explain.Tone) string {
 	lines := strings.Split(table(heading, rows), "\n")
 	for i, t := range tones {
 		lines[i+1] = p.paint(t, lines[i+1])

@@ -13,6 +13,7 @@ import (
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -99,11 +100,11 @@ func TestStatusReportsALaggingReplica(t *testing.T) {
 func TestFailingOverShowsTheTimeLeft(t *testing.T) {
 	now := time.Now()
 	a := &status.App{State: status.AppFailingOver, FailoverAt: policy.TimeOf(now.Add(3400 * time.Millisecond))}
-	if got := a.StateText(now); got != "failing_over in 3.4s" {
+	if got := explain.AppStateText(a, now); got != "failing_over in 3.4s" {
 		t.Errorf("state %q", got)
 	}
 	a.Cause = status.CauseProof
-	if got := a.StateText(now.Add(3390 * time.Millisecond)); got != "failing_over (waits until the old instance is dead)" {
+	if got := explain.AppStateText(a, now.Add(3390*time.Millisecond)); got != "failing_over (waits until the old instance is dead)" {
 		t.Errorf("after the timeout: %q", got)
 	}
 }

@@ -21,8 +21,8 @@ import (
 func TestReferenceIsCurrent(t *testing.T) {
 	checkGenerated(t, "../../docs/reference.md", map[string]string{
 		"commands":    commandIndex(newRoot()),
-		"app states":  constantList(t, "policy/status/document.go", "AppState"),
-		"node states": constantList(t, "policy/status/document.go", "NodeState"),
+		"app states":  constantList(t, "policy/status/app.go", "AppState"),
+		"node states": constantList(t, "policy/status/nodes.go", "NodeState"),
 		"events":      constantList(t, "policy/audit/event.go", "EventType"),
 		"proofs":      constantList(t, "policy/death.go", "Proof"),
 		"troubles":    troubleList(),

@@ -15,6 +15,7 @@ import (
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/standby/rehearsal"
 	"github.com/regent/regent/policy/status"
@@ -220,9 +221,9 @@ func rehearsalTable(r rehearsal.Report, colours palette) string {
 		return fmt.Sprintf("%.2fs", float64(ms)/1000)
 	}
 	var rows [][]string
-	var tones []status.Tone
+	var tones []explain.Tone
 	for _, row := range r.Rows {
-		tone := map[rehearsal.Result]status.Tone{rehearsal.Failed: status.Alarm, rehearsal.Skipped: status.Warning, rehearsal.Interrupted: status.Warning}[row.Result]
+		tone := map[rehearsal.Result]explain.Tone{rehearsal.Failed: explain.Alarm, rehearsal.Skipped: explain.Warning, rehearsal.Interrupted: explain.Warning}[row.Result]
 		rows, tones = append(rows, []string{string(row.Node), string(row.Result), gap(row.GapMS), gap(row.ReturnMS), row.Text()}), append(tones, tone)
 	}
 	return colours.table("NODE RESULT GAP GAP_BACK CAUSE", rows, tones)

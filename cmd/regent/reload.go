@@ -19,6 +19,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
@@ -173,7 +174,7 @@ func sideEffects(doc *status.Document, plans []nodePlan) (text string, moves boo
 		for _, p := range plans {
 			switch {
 			case !p.changes(a.Name):
-			case a.MayReturnTo(p.node):
+			case explain.MayReturnTo(&a, p.node):
 				lines, moves = append(lines, fmt.Sprintf("%s has failed on %s. After the reload it may stop on %s, and move back.\n", a.Name, p.node, a.Node)), true
 			case a.Cause == status.CauseEnded && doc.Lacks(&a):
 				lines = append(lines, fmt.Sprintf("%s has ended, and a reload does not start it. Afterwards, run: regent start %[1]s\n", a.Name))

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
@@ -36,7 +37,7 @@ func (c *client) watchRemarks(ctx context.Context, n node.Name, r service.Reques
 	if a := before.FindApp(r.App); a != nil {
 		witness = cmp.Or(witness, a.Node)
 		if r.Verb == service.VerbStart {
-			c.warnOnce(before.RemarkLines(func(_ status.Node, r status.Remark) bool {
+			c.warnOnce(explain.RemarkLines(before, func(_ status.Node, r status.Remark) bool {
 				return (r.App == a.Name || slices.Contains(a.Together, r.App)) && (r.Kind == status.RemarkMount || r.Kind == status.RemarkTimer)
 			}))
 		}
@@ -46,7 +47,7 @@ func (c *client) watchRemarks(ctx context.Context, n node.Name, r service.Reques
 	}
 	return func() {
 		if after := c.statusOf(ctx, witness); after != nil {
-			c.warnOnce(after.RemarkLines(func(n status.Node, r status.Remark) bool {
+			c.warnOnce(explain.RemarkLines(after, func(n status.Node, r status.Remark) bool {
 				return !slices.Contains(foretold, r.Kind) && !slices.Contains(before.FindNode(n.Name).Remarks, r)
 			}))
 		}
@@ -55,7 +56,7 @@ func (c *client) watchRemarks(ctx context.Context, n node.Name, r service.Reques
 
 // drbdWarnings returns what the nodes say about the DRBD devices of the apps that a request may start or move.
 func drbdWarnings(doc *status.Document, r service.Request) []string {
-	return doc.RemarkLines(func(_ status.Node, remark status.Remark) bool {
+	return explain.RemarkLines(doc, func(_ status.Node, remark status.Remark) bool {
 		a := doc.FindApp(remark.App)
 		if a == nil || remark.Kind != status.RemarkDRBD && remark.Kind != status.RemarkDRBDBehind {
 			return false

@@ -23,6 +23,7 @@ import (
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/local/samehost"
 	"github.com/regent/regent/policy/access"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
@@ -230,7 +231,7 @@ func (c *client) addHistory(ctx context.Context, a *support.Archive, doc *status
 		return
 	}
 	for i, app := range doc.Apps {
-		why := doc.Explain(&doc.Apps[i])
+		why := explain.WhyOf(doc, &doc.Apps[i])
 		why.AddLastMove(events)
 		a.Add("why/"+fileName(app.Name)+".txt", why.Text())
 	}

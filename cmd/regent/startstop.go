@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
@@ -115,7 +116,7 @@ func (c *client) stopInCluster(ctx context.Context, doc *status.Document, a *sta
 			warnf(c.command, "%s does not answer. If it is only cut off, its instance of %s runs until the node is back", n.Name, a.Name)
 		}
 	}
-	if warning := doc.Preview(status.Action{Verb: "stop", App: a.Name}).Warning; warning != "" {
+	if warning := explain.PreviewOf(doc, explain.Action{Verb: "stop", App: a.Name}).Warning; warning != "" {
 		warnf(c.command, "%s", warning)
 	}
 	return printf(c.command, "%s is stopped, and stays stopped when nodes restart. To start it, run: regent start %[1]s\n", a.Name)

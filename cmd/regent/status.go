@@ -13,6 +13,7 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/policy/trouble"
@@ -166,16 +167,16 @@ func (t *target) checkStatus(names []string, only bool) error {
 		}
 		mustRun = append(mustRun, app)
 	}
-	var verdict status.Verdict
+	var verdict explain.Verdict
 	err := t.run(forRequests, func(ctx context.Context, c *client) error {
 		d, err := c.statusOrRefusal(ctx)
 		if err != nil {
 			return err
 		}
 		if only {
-			verdict = d.CheckOnly(mustRun)
+			verdict = explain.CheckOnly(d, mustRun)
 		} else {
-			verdict = d.CheckNames(mustRun)
+			verdict = explain.CheckNames(d, mustRun)
 		}
 		var text strings.Builder
 		text.WriteString(checkText(verdict.Troubles))
@@ -186,13 +187,13 @@ func (t *target) checkStatus(names []string, only bool) error {
 		}
 		return printResult(t.command, struct {
 			*status.Document
-			Check status.Verdict `json:"check"`
+			Check explain.Verdict `json:"check"`
 		}{d, verdict}, text.String())
 	})
 	switch {
-	case err != nil || verdict.Level == status.AllWell:
+	case err != nil || verdict.Level == explain.AllWell:
 		return err
-	case verdict.Level == status.Degraded:
+	case verdict.Level == explain.Degraded:
 		err = errors.New("the cluster is degraded")
 	default:
 		err = errors.New("an app that should run does not")
@@ -220,9 +221,9 @@ func checkText(troubles trouble.List) string {
 func troubleLines(troubles trouble.List, colours palette) string {
 	var b strings.Builder
 	for _, t := range troubles.Essential() {
-		tone := status.Warning
+		tone := explain.Warning
 		if trouble.IsUrgent(t) {
-			tone = status.Alarm
+			tone = explain.Alarm
 		}
 		b.WriteString(colours.paint(tone, t.Sentence()) + "\n")
 	}
@@ -239,9 +240,9 @@ func statusText(d *status.Document, colours palette) string {
 		return fmt.Sprintf("cluster %s, without nodes, %s\n\n%s", d.Cluster, quorumText(&d.Quorum), apps)
 	}
 	fmt.Fprintf(&b, "cluster %s, as seen by %s, %s\n", d.Cluster, d.Node, quorumText(&d.Quorum))
-	ofNoApp := d.Troubles().Where(func(t trouble.Trouble) bool { return d.FindApp(t.App) == nil })
+	ofNoApp := explain.Troubles(d).Where(func(t trouble.Trouble) bool { return d.FindApp(t.App) == nil })
 	b.WriteString(troubleLines(ofNoApp, colours))
-	for _, line := range d.Asides() {
+	for _, line := range explain.Asides(d) {
 		b.WriteString(line + "\n")
 	}
 	nodes := d.Nodes
@@ -271,10 +272,10 @@ const runningShownMax = 12
 
 func nodeTable(nodes []status.Node, leftOut int, colours palette) string {
 	var rows [][]string
-	var tones []status.Tone
+	var tones []explain.Tone
 	for _, n := range nodes {
-		rows = append(rows, []string{string(n.Name), n.StateText(), ago(time.Now(), n.Since.UTC()), shortVersion(n.Version), pidText(n.PID), status.JoinFirst(n.Running, runningShownMax, " ")})
-		tones = append(tones, n.Tone())
+		rows = append(rows, []string{string(n.Name), explain.NodeStateText(&n), ago(time.Now(), n.Since.UTC()), shortVersion(n.Version), pidText(n.PID), status.JoinFirst(n.Running, runningShownMax, " ")})
+		tones = append(tones, explain.NodeTone(&n))
 	}
 	text := colours.table("NODE STATE SINCE VERSION PID RUNNING", rows, tones)
 	if leftOut > 0 {
@@ -298,7 +299,7 @@ func shortVersion(version string) string { return pseudoVersion.ReplaceAllString
 
 func appTable(d *status.Document, colours palette) string {
 	var rows [][]string
-	var tones []status.Tone
+	var tones []explain.Tone
 	var notes strings.Builder
 	var what string
 	if slices.ContainsFunc(d.Apps, func(a status.App) bool { return a.What != nil }) { // an older node does not tell
@@ -307,27 +308,27 @@ func appTable(d *status.Document, colours palette) string {
 	for _, a := range d.Apps {
 		row := appRow(&a)
 		if what != "" {
-			row = append(row, a.WhatText())
+			row = append(row, explain.WhatText(&a))
 		}
-		rows, tones = append(rows, row), append(tones, d.AppTone(&a))
+		rows, tones = append(rows, row), append(tones, explain.AppTone(d, &a))
 		if a.Error != "" && a.Error != d.Quorum.Problem() { // the state shows a lost quorum
 			fmt.Fprintf(&notes, "%s: %s\n", a.Name, oneLine(a.Error))
 		} else if a.Restarts > 0 && a.LastExit != nil {
-			fmt.Fprintf(&notes, "%s: %s, %s\n", a.Name, status.Counted(a.Restarts, "restart"), a.LastExit.Text(d.Zone))
+			fmt.Fprintf(&notes, "%s: %s, %s\n", a.Name, status.Counted(a.Restarts, "restart"), explain.ExitText(a.LastExit, d.Zone))
 		}
 		if a.Order.Is(policy.OrderStop) || a.Cause == status.CauseFailback {
-			fmt.Fprintf(&notes, "%s\n", d.Explain(&a).Rule)
+			fmt.Fprintf(&notes, "%s\n", explain.WhyOf(d, &a).Rule)
 		}
-		for _, line := range a.Asides() {
+		for _, line := range explain.AsidesOfApp(&a) {
 			fmt.Fprintf(&notes, "%s: %s\n", a.Name, line)
 		}
 		for _, c := range a.Candidates {
-			if c.LagWords() != "" && d.Copier(&a) == trouble.ByUser && a.ShouldRun() && (a.Together == nil || a.Together[0] == a.Name) {
-				fmt.Fprintf(&notes, "%s: the data on %s is %s\n", a.Name, c.Node, c.LagWords())
+			if explain.LagWords(c) != "" && explain.Copier(d, &a) == trouble.ByUser && a.ShouldRun() && (a.Together == nil || a.Together[0] == a.Name) {
+				fmt.Fprintf(&notes, "%s: the data on %s is %s\n", a.Name, c.Node, explain.LagWords(c))
 			}
 		}
 	}
-	ofApps := d.Troubles().Where(func(t trouble.Trouble) bool { return d.FindApp(t.App) != nil })
+	ofApps := explain.Troubles(d).Where(func(t trouble.Trouble) bool { return d.FindApp(t.App) != nil })
 	notes.WriteString(troubleLines(ofApps, colours))
 	return colours.table("APP STATE NODE EPOCH START SINCE PID RESTARTS TIMEOUT NODES"+what, rows, tones) + notes.String() + jobTable(d, colours)
 }
@@ -347,7 +348,7 @@ func appRow(a *status.App) []string {
 	} else if a.From != "" {
 		start += " from " + string(a.From)
 	}
-	return []string{string(a.Name), a.StateText(time.Now()), owner, fmt.Sprint(a.Epoch), start, ago(time.Now(), a.Since.UTC()), pidText(a.PID), fmt.Sprint(a.Restarts), timeout, nodes}
+	return []string{string(a.Name), explain.AppStateText(a, time.Now()), owner, fmt.Sprint(a.Epoch), start, ago(time.Now(), a.Since.UTC()), pidText(a.PID), fmt.Sprint(a.Restarts), timeout, nodes}
 }
 
 // nodesColumn returns an app's list of nodes, as nodesColumnHelp explains it.

@@ -10,6 +10,7 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -41,7 +42,7 @@ func (c *client) watchStatus(ctx context.Context, interval time.Duration) (err e
 		case asJSON:
 			return err
 		default: // show the outage, and keep watching
-			text = paletteFor(out).paint(status.Alarm, oneLine(err.Error())) + "\n"
+			text = paletteFor(out).paint(explain.Alarm, oneLine(err.Error())) + "\n"
 		}
 		if err := printResult(c.command, d, frame(out, watchText(time.Now(), text, *events.Load()))); err != nil {
 			return err

@@ -22,6 +22,7 @@ import (
 	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/manager/web"
 	"github.com/regent/regent/policy/access"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -32,7 +33,7 @@ import (
 )
 
 func TestEveryViewShowsEveryKindOfTrouble(t *testing.T) {
-	if found := troubled.Well().Troubles(); len(found) > 0 {
+	if found := explain.Troubles(troubled.Well()); len(found) > 0 {
 		t.Fatalf("a cluster that is well has %+v", found)
 	}
 	nc := natstest.Connect(t, "", nats.InProcessServer(natstest.Start(t, &server.Options{DontListen: true})))
@@ -50,18 +51,18 @@ func TestEveryViewShowsEveryKindOfTrouble(t *testing.T) {
 			return !picture.Taken.IsZero() && !picture.Outdated
 		})
 		d := picture.Document
-		want := d.Troubles().Of(example.Kind)[0] // its times are in the zone of the reader
+		want := explain.Troubles(d).Of(example.Kind)[0] // its times are in the zone of the reader
 
-		verdict := d.Check()
+		verdict := explain.Check(d)
 		asJSON, _ := json.Marshal(verdict)
 		shows("status", statusText(d, noColours), want.Sentence())
 		shows("the check", checkText(verdict.Troubles), want.Sentence())
 		shows("the JSON", string(asJSON), fmt.Sprintf(`{"kind":%q,"level":%q`, want.Kind, want.Level))
-		if (verdict.Level == status.AllWell) != (want.Level == trouble.Notice) || want.Level == trouble.Down && verdict.Level != status.AppDown {
+		if (verdict.Level == explain.AllWell) != (want.Level == trouble.Notice) || want.Level == trouble.Down && verdict.Level != explain.AppDown {
 			t.Errorf("the check exits with %d for the level %s", verdict.Level, want.Level)
 		}
 		if want.Kind != trouble.SpareDown { // that node has nothing to do with any app
-			shows("why", new(d.Explain(&d.Apps[0])).Text(), want.Brief())
+			shows("why", new(explain.WhyOf(d, &d.Apps[0])).Text(), want.Brief())
 		}
 		findings := slices.DeleteFunc(doctor.Cluster(d), func(c doctor.Check) bool { return c.Kind != want.Kind || c.Result == doctor.OK || c.Hint == "" })
 		shows("doctor", doctor.NewReport(findings).Text(oneLine), cmp.Or(want.Diagnosis, want.Brief()))
@@ -94,7 +95,7 @@ type scrapedNode struct {
 }
 
 func (n scrapedNode) Values() web.Values {
-	return web.Values{Status: &machine.Status{}, Troubles: n.doc.Troubles()}
+	return web.Values{Status: &machine.Status{}, Troubles: explain.Troubles(n.doc)}
 }
 
 // browse returns the text of the first page, and the metrics.

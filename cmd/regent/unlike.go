@@ -9,6 +9,7 @@ import (
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/standby/rehearsal"
 	"github.com/regent/regent/policy/status"
@@ -64,14 +65,14 @@ func (c *client) withFreshGroup(ctx context.Context, doc *status.Document, app p
 // warnIfUnlike names the differences of node n, and the data that the app's group would not find there. doc may be nil.
 func (c *client) warnIfUnlike(doc *status.Document, app policy.App, n node.Name) {
 	if a := doc.FindApp(app); a != nil {
-		c.warnOnce(doc.UnlikeLinesOfGroup(a, n))
+		c.warnOnce(explain.UnlikeLinesOfGroup(doc, a, n))
 		c.warnOnce(storageLines(doc, a))
 	}
 }
 
 // storageLines names the data that the app's group would not find on another machine.
 func storageLines(doc *status.Document, a *status.App) []string {
-	return doc.RemarkLines(func(_ status.Node, r status.Remark) bool {
+	return explain.RemarkLines(doc, func(_ status.Node, r status.Remark) bool {
 		return r.Kind == status.RemarkStorage && (r.App == a.Name || slices.Contains(a.Together, r.App))
 	})
 }
@@ -88,7 +89,7 @@ func (c *client) warnBeforeUndrain(doc *status.Document, n node.Name) {
 // warnBeforeDrain names the differences of the nodes that would get the apps of node n.
 func (c *client) warnBeforeDrain(ctx context.Context, doc *status.Document, n node.Name) {
 	doc = c.withFreshSettings(ctx, doc, func(a *status.App) bool { return a.Node == n })
-	successors := doc.Successors(n)
+	successors := explain.Successors(doc, n)
 	for _, a := range doc.Apps {
 		next := successors[a.Name]
 		for _, equals := range a.Nodes {
@@ -109,7 +110,7 @@ func acceptedText(a *status.App) string {
 	var text strings.Builder
 	for _, s := range a.Settings {
 		if s.State != status.SettingsAccepted {
-			text.WriteString("accepted as deliberate: " + a.SettingsText(s) + "\n")
+			text.WriteString("accepted as deliberate: " + explain.SettingsText(a, s) + "\n")
 		}
 	}
 	return text.String()

@@ -19,6 +19,7 @@ import (
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
@@ -244,12 +245,12 @@ func waitReason(doc *status.Document, what string, app policy.App) string {
 		case a.State == status.AppStopping && a.StatusText != "":
 			moving = append(moving, fmt.Sprintf("%s is stopping on %s: %s", a.Name, a.Node, status.OneLine(a.StatusText)))
 		default:
-			why := doc.Explain(a)
+			why := explain.WhyOf(doc, a)
 			moving = append(moving, strings.Join(append([]string{why.Now, why.Rule}, why.Condition...), "; "))
 		}
 	}
 	if app == "" {
-		moving = append(moving, doc.RemarkLines(func(_ status.Node, r status.Remark) bool {
+		moving = append(moving, explain.RemarkLines(doc, func(_ status.Node, r status.Remark) bool {
 			return r.Kind == status.RemarkAdopting || r.Kind == status.RemarkStray
 		})...)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/kit/ownprocess"
@@ -52,12 +53,12 @@ func TestWaitingCommandSaysEachNewReason(t *testing.T) {
 	}
 	c := startCluster(t, "node1@lxw")
 	c.answer = func(node.Name, string, policy.App) error { return errBlocks }
-	var why status.Why
+	var why explain.Why
 	c.status = func(d *status.Document) error {
 		for i := range d.Apps {
 			if a := &d.Apps[i]; a.Name == "myapp" {
 				a.State, a.Cause = status.AppStarting, status.CauseStarting
-				why = d.Explain(a)
+				why = explain.WhyOf(d, a)
 			}
 		}
 		return nil

@@ -9,10 +9,11 @@ import (
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/node"
 )
 
-// newWhy fetches the status and the history. policy/status/why.go makes the answer from them.
+// newWhy fetches the status and the history. policy/explain/why.go makes the answer from them.
 func newWhy() *cobra.Command {
 	var t target
 	var app policy.App
@@ -53,11 +54,11 @@ With --without, the command says what would happen to the app if those nodes wen
 					if err := checkNodesExist(doc, without); err != nil {
 						return err
 					}
-					why := doc.ExplainWithout(a, without)
+					why := explain.WhyWithout(doc, a, without)
 					return printResult(cmd, why, why.Text())
 				}
-				why := doc.Explain(a)
-				why.Excerpts = c.excerpts(ctx, doc, a.ExcerptsOfWhy())
+				why := explain.WhyOf(doc, a)
+				why.Excerpts = c.excerpts(ctx, doc, explain.ExcerptsOfWhy(a))
 				ctx, cancel := context.WithTimeout(ctx, historyMax)
 				defer cancel()
 				events, missing, err := c.historyByTime(ctx, kv.EventFilter{App: app, WithNodes: true, LastMove: true})

@@ -27,6 +27,7 @@ import (
 	"github.com/regent/regent/manager/internal/node/agent"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/fence/proof"
 	"github.com/regent/regent/policy/status"
 )
@@ -168,10 +169,10 @@ func (c *Cluster) Await(app manager.App, on manager.NodeName) {
 	if _, ok := c.opts.Config.Spec(app); !ok {
 		c.check(fmt.Errorf("there is no distributed app %q", app))
 	}
-	isUp := func(n status.WhyNode) bool { return c.nodes[n.Node].isUp() }
+	isUp := func(n explain.WhyNode) bool { return c.nodes[n.Node].isUp() }
 	for m, begun := c.member(on), time.Now(); ; time.Sleep(5 * time.Millisecond) {
 		for _, a := range m.View().Apps {
-			if a.Name == app && a.State == manager.AppRunning && a.Node == on && !slices.ContainsFunc(a.UnableStandbys(), isUp) && !c.isSeenElsewhere(app, on) {
+			if a.Name == app && a.State == manager.AppRunning && a.Node == on && !slices.ContainsFunc(explain.UnableStandbys(&a), isUp) && !c.isSeenElsewhere(app, on) {
 				return
 			}
 		}

@@ -10,29 +10,30 @@ import (
 
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/policy/trouble"
 )
 
 // Seal returns a short hash of what a preview promises.
-func Seal(p status.Preview) string { return fmt.Sprintf("%.12x", sha256.Sum256([]byte(p.Facts()))) }
+func Seal(p explain.Preview) string { return fmt.Sprintf("%.12x", sha256.Sum256([]byte(p.Facts()))) }
 
 // ErrChanged means that an action would no longer do what its preview said.
 var ErrChanged = errors.New("the cluster has changed since you saw the preview, so nothing was done. Read the new preview")
 
 // Confirm checks that an action still does what the person has seen. It returns the present preview.
-func (c Client) Confirm(ctx context.Context, a status.Action, seal string) (status.Preview, error) {
+func (c Client) Confirm(ctx context.Context, a explain.Action, seal string) (explain.Preview, error) {
 	doc, err := c.Status(ctx, "")
 	if err != nil {
-		return status.Preview{}, fmt.Errorf("nothing was done: %w", err)
+		return explain.Preview{}, fmt.Errorf("nothing was done: %w", err)
 	}
-	switch p := doc.Preview(a); {
+	switch p := explain.PreviewOf(doc, a); {
 	case p.Refusal != "":
 		return p, fmt.Errorf("nothing was done, because this is no longer possible: %s", p.Refusal)
 	case Seal(p) != seal:
 		return p, ErrChanged
 	case p.LosesData && !a.LoseData:
-		return p, fmt.Errorf("nothing was done, because you have not accepted the loss of data. %s", trouble.ToMoveData(doc.Mover(doc.FindApp(a.App)), a.App, a.Node))
+		return p, fmt.Errorf("nothing was done, because you have not accepted the loss of data. %s", trouble.ToMoveData(explain.Mover(doc, doc.FindApp(a.App)), a.App, a.Node))
 	default:
 		return p, request(a, "").CheckOrder()
 	}
@@ -45,7 +46,7 @@ const actionMax = 10 * time.Minute
 var ErrUnknown = errors.New("the result is unknown, and the cluster may keep working on the command")
 
 // Do carries out a confirmed action, and waits for the result. user names a person who has the cookie.
-func (c Client) Do(ctx context.Context, a status.Action, p status.Preview, user string) error {
+func (c Client) Do(ctx context.Context, a explain.Action, p explain.Preview, user string) error {
 	ctx, cancel := async.WithIdleTimeout(ctx, actionMax, c.awaitsCopy)
 	defer cancel()
 	for _, n := range p.Nodes {
@@ -66,7 +67,7 @@ func (c Client) awaitsCopy(ctx context.Context) bool {
 }
 
 // request has only the fields that the verb accepts.
-func request(a status.Action, user string) service.Request {
+func request(a explain.Action, user string) service.Request {
 	r := service.Request{Verb: a.Verb, App: a.App, User: user}
 	switch a.Verb {
 	case service.VerbTakeover:

@@ -8,8 +8,8 @@ import (
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/node"
-	"github.com/regent/regent/policy/status"
 )
 
 // Events is a part of the history.
@@ -60,7 +60,7 @@ func (c Client) AppEvents(ctx context.Context, p Picture, app policy.App) Events
 		events.List = audit.Timeline(append(claims.List, events.List...))
 	}
 	var lost []node.Name
-	for _, m := range slices.Backward(status.Moves(events.List, app)) {
+	for _, m := range slices.Backward(explain.Moves(events.List, app)) {
 		if from := m.Claim.From; from != "" && !slices.Contains(lost, from) && len(lost) < nodesMax {
 			lost = append(lost, from)
 			f := kv.EventFilter{Node: from, WithoutApp: true, Since: events.List[0].Time.Add(-time.Minute)}

@@ -8,6 +8,7 @@ import (
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
@@ -20,7 +21,7 @@ type logOnNode struct {
 
 // Excerpts fetches excerpts from the apps' logs, within service.AskMax. Call it only for a person who may read logs: the servers
 // would drop the requests of a viewer in silence. It leaves out what a node does not send, because an excerpt only adds to an answer.
-func (c Client) Excerpts(ctx context.Context, d *status.Document, wanted []status.WantedExcerpt) (found status.Excerpts) {
+func (c Client) Excerpts(ctx context.Context, d *status.Document, wanted []explain.WantedExcerpt) (found explain.Excerpts) {
 	ctx, cancel := context.WithTimeout(ctx, service.AskMax)
 	defer cancel()
 	var logs []logOnNode
@@ -48,7 +49,7 @@ func (c Client) Excerpts(ctx context.Context, d *status.Document, wanted []statu
 
 // endOfRun reads the last lines of a job from the files. A run that can't be killed has no excerpt yet, and the
 // result of a run outlasts a restart of the node.
-func (c Client) endOfRun(ctx context.Context, w status.WantedExcerpt) string {
+func (c Client) endOfRun(ctx context.Context, w explain.WantedExcerpt) string {
 	const linesMax, marks, charactersMax = 5, 2, 150
 	page := c.readPage(ctx, logOnNode{w.App, w.Node}, policy.LogQuery{Tail: new(linesMax + marks), Since: w.Since})
 	if page == nil {

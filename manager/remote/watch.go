@@ -12,6 +12,7 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/policy/access/requests"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -19,15 +20,15 @@ import (
 type Picture struct {
 	*status.Document // never nil; the pointer stays the same as long as nothing changes
 
-	Headline status.Headline
-	Rows     []status.Row
+	Headline explain.Headline
+	Rows     []explain.Row
 	Taken    time.Time // when a node last confirmed the document; zero: never
 	Outdated bool      // no node answers. Headline says so
 }
 
 // lifetime is how long a picture is used if no event comes. A large status costs a node more, so it is read less often.
 func (p Picture) lifetime() time.Duration {
-	if p.Outdated || p.Changes() {
+	if p.Outdated || explain.Changes(p.Document) {
 		return time.Second
 	}
 	size := len(p.Nodes)
@@ -40,7 +41,7 @@ func (p Picture) lifetime() time.Duration {
 // outdated keeps the old document, and replaces its headline.
 func (p Picture) outdated(cause error) Picture {
 	p.Outdated = true
-	p.Headline = status.Headline{Tone: status.Alarm, Title: "The cluster does not answer", Problems: []string{
+	p.Headline = explain.Headline{Tone: explain.Alarm, Title: "The cluster does not answer", Problems: []string{
 		status.OneLine(cause.Error()) + ". Check the nodes and the network. Run: regent doctor",
 	}}
 	if !p.Taken.IsZero() {
@@ -100,8 +101,8 @@ func (w *Watcher) ask(ctx context.Context, p Picture) {
 	switch {
 	case err != nil:
 		p = p.outdated(err)
-	case p.Outdated || doc.Changes() || !reflect.DeepEqual(doc, p.Document):
-		p = Picture{Document: doc, Headline: doc.Headline(), Rows: doc.Rows(time.Now()), Taken: time.Now()}
+	case p.Outdated || explain.Changes(doc) || !reflect.DeepEqual(doc, p.Document):
+		p = Picture{Document: doc, Headline: explain.HeadlineOf(doc), Rows: explain.Rows(doc, time.Now()), Taken: time.Now()}
 	default:
 		p.Taken = time.Now()
 	}

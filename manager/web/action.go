@@ -18,8 +18,8 @@ import (
 	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/node"
-	"github.com/regent/regent/policy/status"
 )
 
 // An action has three steps: a preview, the confirmation, and a page with its progress. The confirmation carries a hash of the
@@ -27,8 +27,8 @@ import (
 
 // confirmView shows what an action will do. Live updates leave it alone, so that it does not change under the reader's finger.
 type confirmView struct {
-	status.Action
-	Preview status.Preview
+	explain.Action
+	Preview explain.Preview
 	Seal    string
 	Time    string // the field "for", as the person has typed it
 	Error   string // why the confirmation was refused
@@ -40,7 +40,7 @@ func newConfirmView(v *visit) view { return readAction(v) }
 func readAction(v *visit) *confirmView {
 	field := func(name string) string { return strings.TrimSpace(v.request.FormValue(name)) }
 	c := &confirmView{Time: field("for")}
-	c.Action = status.Action{Verb: field("do"), App: policy.App(field("app")), Node: node.Name(field("node")), Reason: field("reason")}
+	c.Action = explain.Action{Verb: field("do"), App: policy.App(field("app")), Node: node.Name(field("node")), Reason: field("reason")}
 	c.LoseData = v.request.PostFormValue("lose_data") == "true"
 	if c.Time != "" {
 		var err error
@@ -58,7 +58,7 @@ func (v *confirmView) head() head { return head{Template: "confirm", Title: v.Pr
 
 func (v *confirmView) update(_ context.Context, p remote.Picture, _ bool) bool {
 	if v.Seal == "" {
-		v.Preview = p.Preview(v.Action)
+		v.Preview = explain.PreviewOf(p.Document, v.Action)
 		v.Seal = remote.Seal(v.Preview)
 		if p.Outdated {
 			v.Preview.Refusal = "the cluster does not answer"
@@ -82,7 +82,7 @@ func (p *Page) act(w http.ResponseWriter, v *visit) {
 		a := p.actions.running(v.Visitor, seal) // a double click
 		var err error
 		if a == nil {
-			var preview status.Preview
+			var preview explain.Preview
 			if preview, err = client.Confirm(v.request.Context(), c.Action, seal); err == nil {
 				a, err = p.actions.start(v.Visitor, client, c.Action, preview)
 			}
@@ -110,8 +110,8 @@ type actions struct {
 }
 
 type action struct {
-	status.Action
-	Preview status.Preview
+	explain.Action
+	Preview explain.Preview
 	Began   time.Time
 
 	id     string
@@ -137,7 +137,7 @@ func (as *actions) running(by *Visitor, seal string) *action {
 	return as.find(func(a *action) bool { return a.by == by && !a.isDone() && remote.Seal(a.Preview) == seal })
 }
 
-func (as *actions) start(by *Visitor, c remote.Client, what status.Action, preview status.Preview) (*action, error) {
+func (as *actions) start(by *Visitor, c remote.Client, what explain.Action, preview explain.Preview) (*action, error) {
 	as.mu.Lock()
 	defer as.mu.Unlock()
 	if as.closed || len(slices.DeleteFunc(slices.Clone(as.all), (*action).isDone)) >= runningMax {

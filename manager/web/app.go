@@ -9,6 +9,7 @@ import (
 	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
@@ -22,20 +23,20 @@ type appView struct {
 	visit *visit
 	Name  policy.App
 
-	Row     *status.Row // nil: there is no such app
-	Why     status.Why
+	Row     *explain.Row // nil: there is no such app
+	Why     explain.Why
 	Offers  []Offer
 	Nodes   []appNode
-	Moves   []status.Move // oldest first
-	Lanes   []node.Name   // the nodes of Moves
+	Moves   []explain.Move // oldest first
+	Lanes   []node.Name    // the nodes of Moves
 	Missing string
 	MayRead bool
 	Log     remote.LogTail
 
 	Excerpts []string // the lines of Log that explain Why
 
-	known    []status.Move // from the history
-	lastLine time.Time     // when the log last changed
+	known    []explain.Move // from the history
+	lastLine time.Time      // when the log last changed
 }
 
 // appNode is a node of the app's list, or another node whose loss would hit the app.
@@ -69,7 +70,7 @@ func (v *appView) update(ctx context.Context, p remote.Picture, news bool) bool 
 	if news || v.Missing != "" {
 		events := c.AppEvents(ctx, p, v.Name)
 		if v.Missing = events.Missing; len(events.List) > 0 || v.Missing == "" { // otherwise the old moves are better than none
-			v.known = status.Moves(events.List, v.Name)
+			v.known = explain.Moves(events.List, v.Name)
 		}
 		changed = true
 	}
@@ -78,14 +79,14 @@ func (v *appView) update(ctx context.Context, p remote.Picture, news bool) bool 
 		changed, v.lastLine = true, time.Now()
 	}
 	if v.MayRead && !p.Outdated {
-		lines := c.Excerpts(ctx, p.Document, v.Row.App.ExcerptsOfWhy()).Lines()
+		lines := c.Excerpts(ctx, p.Document, explain.ExcerptsOfWhy(v.Row.App)).Lines()
 		changed = changed || !slices.Equal(lines, v.Excerpts)
 		v.Excerpts = lines
 	}
 	return changed
 }
 
-func (v *appView) setMoves(moves []status.Move) {
+func (v *appView) setMoves(moves []explain.Move) {
 	v.Moves, v.Lanes = moves[max(len(moves)-movesMax, 0):], nil
 	for _, m := range v.Moves {
 		v.Lanes = append(v.Lanes, m.Claim.Node)
@@ -95,16 +96,16 @@ func (v *appView) setMoves(moves []status.Move) {
 
 // MayMove reports whether a forecast has times.
 func (v *appView) MayMove() bool {
-	return slices.ContainsFunc(v.Row.Seats, func(s status.Seat) bool { return s.IsNext })
+	return slices.ContainsFunc(v.Row.Seats, func(s explain.Seat) bool { return s.IsNext })
 }
 
 // EndsWith reports whether a singleton has run nowhere since this move's run. The history may lack that end: a lost machine writes nothing.
-func (v *appView) EndsWith(m status.Move) bool {
+func (v *appView) EndsWith(m explain.Move) bool {
 	return v.Row.Singleton && v.Row.State != status.AppRunning && m.Claim.Epoch == v.Moves[len(v.Moves)-1].Claim.Epoch
 }
 
 // NewestMoves returns the moves, newest first.
-func (v *appView) NewestMoves() []status.Move {
+func (v *appView) NewestMoves() []explain.Move {
 	moves := slices.Clone(v.Moves)
 	slices.Reverse(moves)
 	return moves
@@ -112,13 +113,13 @@ func (v *appView) NewestMoves() []status.Move {
 
 func (v *appView) describe(p remote.Picture) {
 	v.Row, v.Offers, v.Nodes = nil, nil, nil
-	i := slices.IndexFunc(p.Rows, func(r status.Row) bool { return r.Name == v.Name })
+	i := slices.IndexFunc(p.Rows, func(r explain.Row) bool { return r.Name == v.Name })
 	if i < 0 {
 		return
 	}
 	v.Row = &p.Rows[i]
 	a, mayAct := v.Row.App, v.visit.may(service.VerbTakeover) && !v.Row.Singleton
-	v.Why = p.Explain(a)
+	v.Why = explain.WhyOf(p.Document, a)
 	if mayAct {
 		v.Offers = []Offer{offer(p, "Start", "start", a, ""), offer(p, "Restart", "restart", a, ""), offer(p, "Stop", "stop", a, ""), offer(p, "Pause", "pause", a, "")}
 		if a.Job != nil {
@@ -154,15 +155,15 @@ func ifLost(p remote.Picture, a *status.App, n node.Name) (text string, hits boo
 	if !p.FindNode(n).State.Alive() || a.Singleton || !p.Quorum.OK {
 		return "", false
 	}
-	f := p.ForecastFor(a, n)
-	return f.Sentence(), f.Fate == status.FateHomeless && p.QuorumLoss(n) != ""
+	f := explain.ForecastFor(p.Document, a, n)
+	return f.Sentence(), f.Fate == explain.FateHomeless && explain.QuorumLoss(p.Document, n) != ""
 }
 
 // Offer is an action as a button. If Refusal is set, the button is grey.
 type Offer struct{ Label, Link, Refusal string }
 
 func offer(p remote.Picture, label, verb string, a *status.App, n node.Name) Offer {
-	o := Offer{Label: label, Link: doLink(verb, a.Name, n), Refusal: p.Preview(status.Action{Verb: verb, App: a.Name, Node: n}).Refusal}
+	o := Offer{Label: label, Link: doLink(verb, a.Name, n), Refusal: explain.PreviewOf(p.Document, explain.Action{Verb: verb, App: a.Name, Node: n}).Refusal}
 	if p.Outdated {
 		o.Refusal = "the cluster does not answer"
 	}
@@ -170,10 +171,10 @@ func offer(p remote.Picture, label, verb string, a *status.App, n node.Name) Off
 }
 
 // withNewest adds the app's present epoch, if the history lacks it. That move has no steps.
-func withNewest(moves []status.Move, a *status.App) []status.Move {
+func withNewest(moves []explain.Move, a *status.App) []explain.Move {
 	if a.Node == "" || len(moves) > 0 && moves[len(moves)-1].Claim.Epoch >= a.Epoch {
 		return moves
 	}
 	claim := audit.Event{Type: audit.Claimed, App: a.Name, Node: a.Node, Epoch: a.Epoch, Time: a.Since.UTC()}
-	return append(slices.Clip(moves), status.Move{Claim: claim, Reason: "the recent history has no steps of this move"})
+	return append(slices.Clip(moves), explain.Move{Claim: claim, Reason: "the recent history has no steps of this move"})
 }

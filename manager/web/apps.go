@@ -9,6 +9,7 @@ import (
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -40,7 +41,7 @@ type appGroup struct {
 }
 
 type appRow struct {
-	status.Row
+	explain.Row
 	More    int // seats that the row leaves out
 	MayMove bool
 }
@@ -53,7 +54,7 @@ func newAppsView(v *visit) view {
 		return "/?" + q.Encode()
 	}
 	return &appsView{
-		Filter: q.Get("q"), By: cmp.Or(q.Get("by"), status.ByState), OnlyProblems: q.Has("problems"), Skip: max(skip, 0),
+		Filter: q.Get("q"), By: cmp.Or(q.Get("by"), explain.ByState), OnlyProblems: q.Has("problems"), Skip: max(skip, 0),
 		MayAct: v.may(service.VerbTakeover), link: link,
 	}
 }
@@ -64,16 +65,16 @@ func (v *appsView) update(_ context.Context, p remote.Picture, _ bool) bool {
 	if !v.isNew(p) {
 		return false
 	}
-	rows := slices.DeleteFunc(slices.Clone(p.Rows), func(r status.Row) bool {
-		return !r.Matches(v.Filter) || v.OnlyProblems && r.Tone == status.Normal
+	rows := slices.DeleteFunc(slices.Clone(p.Rows), func(r explain.Row) bool {
+		return !r.Matches(v.Filter) || v.OnlyProblems && r.Tone == explain.Normal
 	})
 	v.Nodes, v.Groups, v.Total, v.Previous, v.Next = p.KnownNodes(), nil, len(rows), "", ""
 	i := 0
-	for _, g := range status.GroupRows(rows, v.By) {
+	for _, g := range explain.GroupRows(rows, v.By) {
 		shown := appGroup{Title: g.Title, Total: len(g.Rows)}
 		for _, r := range g.Rows {
 			if i++; i > v.Skip && i-v.Skip <= rowsMax {
-				shown.Rows = append(shown.Rows, newAppRow(r, v.MayAct && !p.Outdated && p.MayMove(r.App)))
+				shown.Rows = append(shown.Rows, newAppRow(r, v.MayAct && !p.Outdated && explain.MayMove(p.Document, r.App)))
 			}
 		}
 		if len(shown.Rows) > 0 {
@@ -95,7 +96,7 @@ func (r appRow) Partners() []policy.App {
 }
 
 // newAppRow keeps the first seats, and also the owner and the next node.
-func newAppRow(r status.Row, mayMove bool) appRow {
+func newAppRow(r explain.Row, mayMove bool) appRow {
 	row := appRow{Row: r, MayMove: mayMove}
 	row.Seats = nil
 	for i, s := range r.Seats {
@@ -142,8 +143,8 @@ func (v *nodesView) update(_ context.Context, p remote.Picture, _ bool) bool {
 	}
 	v.Nodes = nil
 	for _, n := range p.KnownNodes() {
-		v.Nodes = append(v.Nodes, nodeRow{&n, slices.Contains(p.Quorum.Voters, n.Name), p.IfLost(n.Name)})
+		v.Nodes = append(v.Nodes, nodeRow{&n, slices.Contains(p.Quorum.Voters, n.Name), explain.IfLost(p.Document, n.Name)})
 	}
-	slices.SortStableFunc(v.Nodes, func(a, b nodeRow) int { return a.Tone().Compare(b.Tone()) })
+	slices.SortStableFunc(v.Nodes, func(a, b nodeRow) int { return explain.NodeTone(a.Node).Compare(explain.NodeTone(b.Node)) })
 	return true
 }

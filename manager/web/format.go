@@ -13,6 +13,7 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -27,6 +28,10 @@ var templateFuncs = template.FuncMap{
 	"zone":      func() string { return time.Now().Format("MST") },
 	"ms":        func(d time.Duration) string { return fmt.Sprintf("%d ms", d.Round(time.Millisecond).Milliseconds()) },
 	"counted":   status.Counted,
+	"exitText":  explain.ExitText,
+	"whatText":  explain.WhatText,
+	"nodeTone":  explain.NodeTone,
+	"nodeState": explain.NodeStateText,
 	"appLink":   func(app policy.App) string { return "/apps/" + url.PathEscape(string(app)) },
 	"eventLink": eventLink,
 	"doLink":    doLink,

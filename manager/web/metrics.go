@@ -13,6 +13,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/job"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/status"
@@ -286,7 +287,7 @@ func (c valuesCollector) Collect(ch chan<- prometheus.Metric) {
 				send("regent_standby_unable", standby, 1, "1 for each standby of a running app that could not take it over now.")
 			}
 			if v.LagMS != nil {
-				send("regent_data_lag_seconds", labels{"app": string(a.Name), "node": string(v.Node)}, v.Lag().Seconds(), "How far a standby's copy of the app's data is behind the owner's last stamp.")
+				send("regent_data_lag_seconds", labels{"app": string(a.Name), "node": string(v.Node)}, explain.Lag(v).Seconds(), "How far a standby's copy of the app's data is behind the owner's last stamp.")
 			}
 		}
 	}

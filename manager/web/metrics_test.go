@@ -14,6 +14,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/job"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
@@ -39,7 +40,7 @@ var missedBackup = status.App{Name: "backup", Job: &status.Job{Next: policy.Time
 
 func source(st *machine.Status) func() Values {
 	return func() Values {
-		return Values{Status: st, Troubles: new(st.Document("c", status.Quorum{}, nil)).Troubles(), Singletons: []status.App{deadWorker}, Jobs: []status.App{missedBackup}, Used: map[string]float64{"lease": 0.1}, Now: machine.Instant(10 * time.Second), Dropped: map[string]uint64{"malformed": 1}, EventsLost: 4, EventsWaiting: 5}
+		return Values{Status: st, Troubles: explain.Troubles(new(st.Document("c", status.Quorum{}, nil))), Singletons: []status.App{deadWorker}, Jobs: []status.App{missedBackup}, Used: map[string]float64{"lease": 0.1}, Now: machine.Instant(10 * time.Second), Dropped: map[string]uint64{"malformed": 1}, EventsLost: 4, EventsWaiting: 5}
 	}
 }
 

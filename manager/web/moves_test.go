@@ -4,12 +4,13 @@ import (
 	"testing"
 
 	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/status"
 )
 
 func TestMovesEndWithThePresentEpoch(t *testing.T) {
 	app := &status.App{Name: "web", Node: "b@h", Epoch: 3}
-	moves := withNewest([]status.Move{{Claim: audit.Event{Epoch: 2}}}, app)
+	moves := withNewest([]explain.Move{{Claim: audit.Event{Epoch: 2}}}, app)
 	if len(moves) != 2 || moves[1].Claim.Epoch != 3 {
 		t.Fatalf("the moves are %+v", moves)
 	}

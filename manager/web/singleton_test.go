@@ -6,6 +6,7 @@ import (
 
 	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -19,8 +20,8 @@ func TestAFailedSingletonIsRed(t *testing.T) {
 	var pages strings.Builder
 	pages.WriteString(s.ask("GET", s.url, "Cookie", header(cookie)).Body.String())
 
-	v := &appView{Name: "worker", Row: &status.Row{App: &deadWorker, Tone: status.Alarm}, Why: doc.Explain(&deadWorker)}
-	v.setMoves([]status.Move{{Claim: audit.Event{Node: "pid1@h", Epoch: 1}}, {Claim: audit.Event{Node: "pid2@h", Epoch: 2}}})
+	v := &appView{Name: "worker", Row: &explain.Row{App: &deadWorker, Tone: explain.Alarm}, Why: explain.WhyOf(doc, &deadWorker)}
+	v.setMoves([]explain.Move{{Claim: audit.Event{Node: "pid1@h", Epoch: 1}}, {Claim: audit.Event{Node: "pid2@h", Epoch: 2}}})
 	if err := templates().ExecuteTemplate(&pages, "app", frame{Picture: remote.Picture{Document: doc}, View: v}); err != nil {
 		t.Fatal(err)
 	}

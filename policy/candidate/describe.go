@@ -8,6 +8,7 @@ import (
 
 	"github.com/regent/regent/internal/slew"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/standby"
 	"github.com/regent/regent/policy/status"
@@ -97,5 +98,5 @@ func NeedsVoter(d *status.Document, name policy.App, leaving node.Name) bool {
 		return false
 	}
 	staying := slices.DeleteFunc(slices.Clone(d.Singletons[i].StartedOn), func(n node.Name) bool { return n == leaving })
-	return len(staying) < d.Quorum.Needed() || d.QuorumLoss(d.Node) != ""
+	return len(staying) < d.Quorum.Needed() || explain.QuorumLoss(d, d.Node) != ""
 }

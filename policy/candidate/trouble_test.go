@@ -5,12 +5,13 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/status"
 )
 
 func failsCheck(s Stored, now policy.Time) bool {
 	d := status.Document{Quorum: status.Quorum{OK: true}, Apps: Describe([]Stored{s}, now)}
-	return d.Check().Level == status.AppDown
+	return explain.Check(&d).Level == explain.AppDown
 }
 
 func TestCrashLoop(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 )
 
 // explain says why an app runs where it does, and why each other node of its list does not run it.
-// It calls the same functions as the decisions. policy/status/why.go puts the result into words.
+// It calls the same functions as the decisions. policy/explain/why.go puts the result into words.
 func (m *Machine) explain(a *app, load weights) (status.Cause, []status.Candidate) {
 	if a.Spec == nil {
 		return status.CauseLocal, nil

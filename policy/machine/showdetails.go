@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/policy/trouble"
@@ -67,7 +68,7 @@ func (m *Machine) addBlocked(a *app, s *status.App) {
 	case a.rec != nil && m.cannotReadStore() && !m.lease.Valid(m.now):
 		s.State, s.FailoverAt, s.Error = status.AppBlocked, 0, fmt.Sprintf("no quorum: %s can't reach the store", m.cfg.Self)
 	case s.Cause == status.CauseNobody && broken >= 0:
-		s.State, s.Error = status.AppBlocked, s.Candidates[broken].Sentence()
+		s.State, s.Error = status.AppBlocked, explain.CandidateSentence(s.Candidates[broken])
 	}
 }
 

@@ -3,6 +3,7 @@ package machine
 import (
 	"slices"
 
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/policy/trouble"
 	"github.com/regent/regent/policy/trouble/fault"
@@ -35,7 +36,7 @@ func (m *Machine) showFollowing(a *app, s, head *status.App) {
 	default:
 		s.State, s.Cause, s.FailoverAt = status.AppWaiting, status.CauseTogether, 0
 		if on >= 0 && s.Candidates[on].Standing.Unable() {
-			s.Fault, s.Error = fault.Other, s.Candidates[on].Sentence()
+			s.Fault, s.Error = fault.Other, explain.CandidateSentence(s.Candidates[on])
 		}
 		if on >= 0 && s.Candidates[on].Standing == status.StandingIncomplete {
 			step := ". Copy the data from "

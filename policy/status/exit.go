@@ -45,11 +45,6 @@ const (
 	ExitStartTimeout ExitKind = "start_timeout" // the node killed the app because its start took too long
 )
 
-// Text says when, where and how the instance has ended.
-func (e *Exit) Text(zone *time.Location) string {
-	return OneLine(fmt.Sprintf("last exit at %s on %s: %s", timeText(e.Time, zone, TimeFormat), e.Node, e.Reason))
-}
-
 // clean reports whether the app has simply finished its work.
 func (e *Exit) clean() bool {
 	return e.Status == 0 && !e.Cause.CrashLoop && !e.Cause.NeverReady && (e.Cause.Kind == "" || e.Cause.Kind == ExitStatus) || e.Cause == ExitCause{Kind: ExitReturned}

@@ -54,7 +54,7 @@ func CompareFiles(files map[node.Name]*policy.Files, uses func(n node.Name, key 
 		if p.Kind == DiffersFromCluster && slices.ContainsFunc(p.Nodes, func(n node.Name) bool { return files[n].Unread }) {
 			p.Hint = trouble.ToApplyUnread
 		}
-		if p.Text = "the configuration files of " + listOf(p.Nodes) + " " + p.Text; len(p.Nodes) > 0 {
+		if p.Text = "the configuration files of " + ListOf(p.Nodes) + " " + p.Text; len(p.Nodes) > 0 {
 			problems = append(problems, p)
 		}
 	}
@@ -72,7 +72,7 @@ func describeMissed(outdated map[node.Name][]string, uses func(node.Name, string
 		}
 	}
 	for i, p := range problems {
-		problems[i].Text = fmt.Sprintf("a regent apply has not reached %s: the settings of %s are outdated there", listOf(p.Nodes), listOf(p.Keys))
+		problems[i].Text = fmt.Sprintf("a regent apply has not reached %s: the settings of %s are outdated there", ListOf(p.Nodes), ListOf(p.Keys))
 	}
 	return problems
 }
@@ -86,13 +86,13 @@ func compareHashes(nodes []node.Name, files map[node.Name]*policy.Files, uses fu
 	holders := map[setting][]node.Name{}
 	for _, n := range nodes {
 		for _, key := range slices.Sorted(maps.Keys(files[n].Hashes)) {
-			if s := (setting{key, files[n].Cookie}); uses(n, appOfSharedKey(key)) {
+			if s := (setting{key, files[n].Cookie}); uses(n, AppOfSharedKey(key)) {
 				holders[s] = append(holders[s], n)
 			}
 		}
 	}
 	for _, s := range slices.SortedFunc(maps.Keys(holders), func(a, b setting) int { return strings.Compare(a.key+a.cookie, b.key+b.cookie) }) {
-		app, reporting := setting{appOfSharedKey(s.key), s.cookie}, holders[s]
+		app, reporting := setting{AppOfSharedKey(s.key), s.cookie}, holders[s]
 		for _, n := range nodes { // a file may lack the key; an older node reports none, but has the same hash of the app
 			sameApp := func(other node.Name) bool { return files[other].Hashes[app.key] == files[n].Hashes[app.key] }
 			if app != s && slices.Contains(holders[app], n) && !slices.ContainsFunc(reporting, sameApp) {
@@ -110,7 +110,7 @@ func compareHashes(nodes []node.Name, files map[node.Name]*policy.Files, uses fu
 		if len(odd) == 0 {
 			continue
 		}
-		text := fmt.Sprintf("the configuration of %s differs from that of %s", listOf(odd), listOf(groups[usual]))
+		text := fmt.Sprintf("the configuration of %s differs from that of %s", ListOf(odd), ListOf(groups[usual]))
 		i := slices.IndexFunc(problems, func(p FileProblem) bool { return p.Text == text })
 		if i < 0 {
 			const hint = "If that is a mistake, copy the right file to each machine, and run: regent apply. With remote_apply, only run: regent apply FILE"
@@ -119,23 +119,17 @@ func compareHashes(nodes []node.Name, files map[node.Name]*policy.Files, uses fu
 		problems[i].Keys = append(problems[i].Keys, s.key)
 	}
 	for i, p := range problems {
-		problems[i].Text += " in " + listOf(p.Keys)
+		problems[i].Text += " in " + ListOf(p.Keys)
 	}
 	return problems
 }
 
-// appOfSharedKey turns "apps.APP.floating_ip" and "apps.APP.data" into "apps.APP", and leaves other keys as they are.
-func appOfSharedKey(key string) string {
+// AppOfSharedKey turns "apps.APP.floating_ip" and "apps.APP.data" into "apps.APP", and leaves other keys as they are.
+func AppOfSharedKey(key string) string {
 	if strings.Count(key, ".") < 2 {
 		return key
 	}
 	return strings.TrimSuffix(strings.TrimSuffix(key, ".floating_ip"), ".data")
-}
-
-// isMistake reports whether the problem can't be intended. Clients lose an app whose address differs on the next node,
-// and nothing protects a directory that only some nodes name.
-func (p FileProblem) isMistake() bool {
-	return p.RestartFails || p.Unapplied || p.Kind == MissedApply || slices.ContainsFunc(p.Keys, func(key string) bool { return appOfSharedKey(key) != key })
 }
 
 // FailsWithOtherSettings returns the nodes where the app has failed or is not ready, if the nodes use different settings
@@ -144,18 +138,11 @@ func (d *Document) FailsWithOtherSettings(a *App) (nodes []node.Name) {
 	if !slices.ContainsFunc(d.Files, func(p FileProblem) bool { return slices.Contains(p.Keys, "apps."+string(a.Name)) }) {
 		return nil
 	}
-	nodes = a.nodesWhere(func(c Candidate) bool {
+	nodes = a.NodesWhere(func(c Candidate) bool {
 		endedThere := a.Cause == CauseEnded && a.LastExit != nil && a.LastExit.Node == c.Node
 		return c.Standing == StandingFailed || d.Lacks(a) && (c.Standing == StandingRuns || c.Node == a.Node && a.State == AppStarting || endedThere)
 	})
 	return append(nodes, a.DownOn...)
-}
-
-// MayReturnTo reports whether the app runs elsewhere only because it has failed on node n. A reload that changes
-// the app there ends that failure, so the app may move back.
-func (a *App) MayReturnTo(n node.Name) bool {
-	failed := slices.ContainsFunc(a.Candidates, func(c Candidate) bool { return c.Node == n && c.Standing == StandingFailed })
-	return failed && a.State == AppRunning && a.rank(n) < a.rank(a.Node)
 }
 
 // warnOfFailedReload replaces the advice to reload all nodes, if the new settings have failed on a node that has them.
@@ -166,7 +153,7 @@ func (d *Document) warnOfFailedReload() {
 	}
 	d.Files = slices.Clone(d.Files)
 	for k := range d.Apps {
-		failed := except(d.FailsWithOtherSettings(&d.Apps[k]), d.Files[i].Nodes)
+		failed := Except(d.FailsWithOtherSettings(&d.Apps[k]), d.Files[i].Nodes)
 		for j, p := range d.Files {
 			if len(failed) > 0 && (j == i || p.Kind == DiffersFromNodes || p.Kind == MissedApply) {
 				d.Files[j].Hint = fmt.Sprintf("Don't reload yet: %s does not work on %s, which has the new settings. See: regent why %[1]s", d.Apps[k].Name, failed[0])
@@ -175,5 +162,5 @@ func (d *Document) warnOfFailedReload() {
 	}
 }
 
-// listOf joins the first few names.
-func listOf[T ~string](names []T) string { return JoinFirst(names, 8, ", ") }
+// ListOf joins the first few names.
+func ListOf[T ~string](names []T) string { return JoinFirst(names, 8, ", ") }

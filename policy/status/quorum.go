@@ -6,17 +6,68 @@ import (
 	"strings"
 
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/voters/replica"
 )
+
+// Mode says which servers keep the records.
+type Mode string
+
+// The modes.
+const (
+	Embedded Mode = "embedded" // inside the nodes
+	External Mode = "external" // an external NATS
+)
+
+// Quorum is the state of the store.
+type Quorum struct {
+	OK      bool   `json:"ok"`
+	Servers int    `json:"servers"` // servers with a replica of the records
+	Leader  string `json:"leader"`  // server name; for an embedded server, the node's name
+	Mode    Mode   `json:"mode"`
+
+	// Voters names all voters, and Up those that this node reaches now. Both are sorted. They are empty
+	// on an external NATS, and in the status of an older node.
+	Voters []node.Name `json:"voters,omitempty"`
+	Up     []node.Name `json:"up,omitempty"`
+
+	// FirstBoot is set while this node has never seen the cluster. A new cluster needs all its voters.
+	FirstBoot bool `json:"first_boot,omitempty"`
+
+	// LostDisks names the voters that run without their data, if no majority has its data.
+	LostDisks []node.Name `json:"lost_disks,omitempty"`
+
+	// GivenUp names the former voters that "regent recover" has given up, until they have joined again.
+	GivenUp []node.Name `json:"given_up,omitempty"`
+
+	// Behind says why this node's own copy of the records is incomplete. Until it is complete,
+	// don't stop another voter. Empty: it is complete, or this node runs no server.
+	Behind string `json:"behind,omitempty"`
+
+	// Faults are the replicas that have been dead or behind for a while.
+	Faults []replica.Fault `json:"replica_faults,omitempty"`
+
+	// Room is how many external servers could hold a replica. The node counts them only if there are too few replicas.
+	Room int `json:"room,omitempty"`
+
+	// Stall is set while the store does not answer the renewals of this node, whose lease still lasts.
+	Stall *Stall `json:"stall,omitempty"`
+}
+
+// Stall describes a store that takes no writes. Apps run on meanwhile, but nothing can start or move.
+type Stall struct {
+	ForMS  int64 `json:"for_ms"`
+	LeftMS int64 `json:"left_ms"` // if the stall lasts this much longer, the node freezes or kills its apps; 0: it has done so
+}
 
 // Needed returns how many voters must be up for a quorum.
 func (q Quorum) Needed() int { return len(q.Voters)/2 + 1 }
 
 // Down returns the voters that are not up.
-func (q Quorum) Down() []node.Name { return except(q.Voters, q.Up) }
+func (q Quorum) Down() []node.Name { return Except(q.Voters, q.Up) }
 
 // Count returns words such as "1 of 3 voters is up".
 func (q Quorum) Count() string {
-	return fmt.Sprintf("%d of %s %s up", len(q.Up), Counted(len(q.Voters), "voter"), isOrAre(len(q.Up)))
+	return fmt.Sprintf("%d of %s %s up", len(q.Up), Counted(len(q.Voters), "voter"), IsOrAre(len(q.Up)))
 }
 
 // Problem says why there is no quorum, and what to do. It is empty if there is a quorum.
@@ -24,16 +75,16 @@ func (q Quorum) Problem() string {
 	if q.OK {
 		return ""
 	}
-	text, advice := q.problem()
+	text, advice := q.ProblemAndAdvice()
 	return text + ". " + advice
 }
 
-func (q Quorum) problem() (text, advice string) {
+func (q Quorum) ProblemAndAdvice() (text, advice string) {
 	lacking := q.Needed() - len(q.Up)
 	switch down := q.Down(); {
 	case len(q.LostDisks) > 0:
 		return "no quorum: " + q.WithoutData(), q.AdviceForLostDisks()
-	case q.Stall != nil && !q.lost():
+	case q.Stall != nil && !q.IsLost():
 		disks := "the voters"
 		if q.Mode == External {
 			disks = "the NATS servers"
@@ -61,32 +112,27 @@ func (q Quorum) problem() (text, advice string) {
 }
 
 func (q Quorum) shortage() string {
-	return fmt.Sprintf("%s, %d %s needed", q.Count(), q.Needed(), isOrAre(q.Needed()))
+	return fmt.Sprintf("%s, %d %s needed", q.Count(), q.Needed(), IsOrAre(q.Needed()))
 }
 
-func isOrAre(n int) string {
+func IsOrAre(n int) string {
 	if n == 1 {
 		return "is"
 	}
 	return "are"
 }
 
-// except returns the nodes of all that are not in some.
-func except(all, some []node.Name) []node.Name {
+// Except returns the nodes of all that are not in some.
+func Except(all, some []node.Name) []node.Name {
 	return slices.DeleteFunc(slices.Clone(all), func(n node.Name) bool { return slices.Contains(some, n) })
 }
 
-// lost reports whether too few voters are up. A mere election is no loss.
-func (q Quorum) lost() bool { return !q.OK && len(q.Voters) > 0 && len(q.Up) < q.Needed() }
+// IsLost reports whether too few voters are up. A mere election is no loss.
+func (q Quorum) IsLost() bool { return !q.OK && len(q.Voters) > 0 && len(q.Up) < q.Needed() }
 
-// isWeakened reports whether voters are down while there is still a quorum.
-func (q Quorum) isWeakened() bool {
+// IsWeakened reports whether voters are down while there is still a quorum.
+func (q Quorum) IsWeakened() bool {
 	return q.OK && len(q.Down()) > 0 && len(q.Up) >= q.Needed() // a node that has just booted has not heard all voters yet
-}
-
-// badDisks returns the nodes that can't write to their data directory.
-func (d *Document) badDisks() []node.Name {
-	return d.NodesWhere(func(n Node) bool { return n.BadDisk })
 }
 
 // AdviceForLostDisks says what to do if Quorum.LostDisks is set.
@@ -104,7 +150,7 @@ func (q Quorum) WithoutData() string {
 	if len(q.LostDisks) == 1 {
 		sentences[0] = fmt.Sprintf("%s runs without its data", q.LostDisks[0])
 	}
-	for _, n := range except(q.Voters, q.LostDisks) {
+	for _, n := range Except(q.Voters, q.LostDisks) {
 		if slices.Contains(q.Up, n) {
 			sentences = append(sentences, fmt.Sprintf("%s runs, and has its data", n))
 		} else {
@@ -117,7 +163,7 @@ func (q Quorum) WithoutData() string {
 // showLostDisks corrects what a node gets wrong while voters refuse routes. It hears no heartbeats of some nodes
 // that run. And without the records, it doesn't know whether an app is stopped.
 func (d *Document) showLostDisks() {
-	for _, n := range except(d.neededNodes(), d.Quorum.Down()) {
+	for _, n := range Except(d.NeededNodes(), d.Quorum.Down()) {
 		state := NodeSuspect // it may use a server that this node has no route to
 		if slices.Contains(d.Quorum.Up, n) {
 			state = NodeUp
@@ -141,20 +187,14 @@ func (d *Document) showLostDisks() {
 	}
 }
 
-// EmptyItFirst is the advice for a node of Quorum.GivenUp.
-const EmptyItFirst = "Empty its data directory before you start it: with its old data it can form a second cluster"
-
 // WaitsForStore begins each text of Document.Waiting that is about a store that does not answer.
 const WaitsForStore = "the store"
-
-// WithoutWarden says what is not protected if a node's warden fails.
-const WithoutWarden = "If the node dies or hangs, processes of its apps may live on, and failover waits for the end of its lease"
 
 // blockWithoutQuorum shows failovers as blocked as soon as too few voters are up. The state machine
 // notices that only when its lease has run out.
 func (d *Document) blockWithoutQuorum() {
 	for i := range d.Apps {
-		if a := &d.Apps[i]; d.Quorum.lost() && (a.State == AppFailingOver || a.State == AppBlocked && a.Cause == CauseStore) {
+		if a := &d.Apps[i]; d.Quorum.IsLost() && (a.State == AppFailingOver || a.State == AppBlocked && a.Cause == CauseStore) {
 			a.State, a.Cause, a.FailoverAt, a.Error = AppBlocked, CauseStore, 0, d.Quorum.Problem()
 		}
 	}

@@ -1,12 +1,10 @@
 package status
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/policy/trouble"
 )
 
 // Remark is what a node has noticed about an app on its own machine. Only RemarkAdopting, RemarkStray and RemarkForeignMount
@@ -62,17 +60,6 @@ const (
 // IsTrouble reports whether the remark describes the present. The others describe a past event.
 func (r Remark) IsTrouble() bool { return r.Kind != RemarkKilled && r.Kind != RemarkStopped }
 
-// isHistory reports whether the remark only tells what has happened, or what an operator has done.
-func (r Remark) isHistory() bool { return !r.IsTrouble() || r.Kind == RemarkUnreleased }
-
-// subject returns what the remark is about.
-func (r Remark) subject() string {
-	if r.Kind == RemarkUnreleased {
-		return "systemd"
-	}
-	return cmp.Or(string(r.App), "regent")
-}
-
 // Remarks are the remarks of one node.
 type Remarks []Remark
 
@@ -103,42 +90,15 @@ func (all Remarks) Shown() Remarks {
 	return append(Remarks(nil), all[:min(len(all), RemarksMax)]...)
 }
 
-// RemarkLines returns a sentence for each remark that fits. Nodes that say the same share one sentence.
-func (d *Document) RemarkLines(fits func(Node, Remark) bool) (lines []string) {
-	for _, n := range d.Nodes {
-		for _, r := range n.Remarks {
-			nodes := d.NodesWhere(func(other Node) bool {
-				return slices.ContainsFunc(other.Remarks, func(o Remark) bool { return o.App == r.App && o.Text == r.Text && fits(other, o) })
-			})
-			if cmp.Or(nodes...) != n.Name {
-				continue
-			}
-			where := Join(nodes, ", ")
-			if !r.IsTrouble() {
-				where += " at " + d.TimeText(r.Time)
-			}
-			lines = append(lines, OneLine(fmt.Sprintf("%s on %s: %s", r.subject(), where, r.Text)))
-		}
-	}
-	return lines
-}
-
 // KilledText returns the text of a RemarkKilled.
 func KilledText(cause error) string {
 	return fmt.Sprintf("it was killed in a planned stop, and may have lost unsaved data: %v", cause)
 }
 
 const (
-	openServerCause  = "the external NATS has neither TLS nor a login, so anybody on the network can control the cluster"
-	openServerAdvice = "Give its servers a login. First read docs/nats.md, If your servers already have streams"
+	OpenServerCause  = "the external NATS has neither TLS nor a login, so anybody on the network can control the cluster"
+	OpenServerAdvice = "Give its servers a login. First read docs/nats.md, If your servers already have streams"
 )
 
 // OpenServerText is the text of a RemarkOpenServer.
-const OpenServerText = openServerCause + ". " + openServerAdvice
-
-// openServer covers a cluster that has only candidates of "regent run", and so no node that could make the remark.
-func (f *finder) openServer() {
-	if f.OpenServer {
-		f.add(trouble.Trouble{Kind: trouble.OpenServer, Text: openServerCause, Advice: openServerAdvice})
-	}
-}
+const OpenServerText = OpenServerCause + ". " + OpenServerAdvice

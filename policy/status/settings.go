@@ -1,13 +1,11 @@
 package status
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/standby"
-	"github.com/regent/regent/policy/trouble"
 )
 
 // Which settings differ between an app's owner and its standbys?
@@ -87,72 +85,5 @@ func (a *App) addUnlikeness(n node.Name, u standby.Unlikeness, now policy.Time) 
 		s.Names = append(s.Names, u.Name)
 	} else {
 		s.More++
-	}
-}
-
-// SettingsText returns a sentence about one of the app's differences.
-func (a *App) SettingsText(s SettingsDifference) string {
-	names, verb := Join(s.Names, ", the "), "differs from that"
-	if s.More > 0 {
-		names += fmt.Sprintf(" and %d more", s.More)
-	}
-	if len(s.Names) > 1 {
-		verb = "differ from those"
-	}
-	text := fmt.Sprintf("the %s on %s %s on %s", names, s.Node, verb, a.Node)
-	if s.State == SettingsAccepted {
-		text += ", which was accepted"
-	} else if len(s.ChangedOn) > 0 {
-		text += ", after a change on " + Join(s.ChangedOn, " and ")
-	}
-	return OneLine(text)
-}
-
-// UnlikeLines returns a sentence for all that a standby has differently from the owner, also if that is no trouble.
-func (a *App) UnlikeLines(n node.Name) (lines []string) {
-	for _, d := range a.Differences {
-		if d.Node == n {
-			lines = append(lines, a.DifferenceText(d))
-		}
-	}
-	for _, s := range a.Settings {
-		if s.Node == n {
-			lines = append(lines, a.SettingsText(s))
-		}
-	}
-	return lines
-}
-
-// UnlikeLinesOfGroup is like UnlikeLines, for the app's whole group. Each sentence begins with its app.
-func (d *Document) UnlikeLinesOfGroup(a *App, n node.Name) (lines []string) {
-	for _, name := range a.group() {
-		if member := d.FindApp(name); member != nil {
-			for _, line := range member.UnlikeLines(n) {
-				lines = append(lines, fmt.Sprintf("%s: %s", name, line))
-			}
-		}
-	}
-	return lines
-}
-
-func (f *finder) settings(a *App) {
-	accept := "If the difference is deliberate, run: regent reset " + string(a.Name) + " --accept-settings"
-	for _, s := range a.Settings {
-		toCopy := "Copy the change to all machines. "
-		if slices.ContainsFunc(s.Names, func(name string) bool { return standby.MayJoinData(a.What, name) }) {
-			toCopy = "Copy the change to all machines, or add the directory to the key data. "
-		}
-		t := trouble.Trouble{Kind: trouble.StandbyDiffers, App: a.Name, Node: s.Node, Text: fmt.Sprintf("%s: %s", a.Name, a.SettingsText(s))}
-		switch s.State {
-		case SettingsAccepted:
-			continue
-		case SettingsOverdue:
-			t.Kind, t.Advice = trouble.SettingsDiffer, toCopy+accept
-		case SettingsChanged:
-			t.Advice = fmt.Sprintf("The check fails %.0f minutes after the change, at %s. %s%s", standby.SettingsGrace.Minutes(), f.TimeText(s.Due), toCopy, accept)
-		default:
-			t.Advice = "That is normal for keys and host names. Otherwise copy the right version to all machines. " + accept
-		}
-		f.add(t)
 	}
 }

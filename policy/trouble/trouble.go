@@ -1,7 +1,7 @@
 // Package trouble (not for users) declares what can be wrong with a cluster. status.Document.Troubles finds the troubles, and
 // each view only lists them.
 //
-// A new kind needs its row in kinds.go, its condition in policy/status/troubles*.go, and an example in
+// A new kind needs its row in kinds.go, its condition in policy/explain/troubles*.go, and an example in
 // tests/kit/troubled.
 package trouble
 

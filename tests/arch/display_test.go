@@ -23,7 +23,7 @@ func TestTheStatusSteersNoData(t *testing.T) {
 	users := map[string][]string{
 		"FailedHere":  {filler},
 		"LastStamped": {filler},
-		"CopyRound":   {filler, "policy/status/", "cmd/regent/", "manager/remote/", "manager/internal/app/standbys/rehearse.go"},
+		"CopyRound":   {filler, "policy/status/", "policy/explain/", "cmd/regent/", "manager/remote/", "manager/internal/app/standbys/rehearse.go"},
 	}
 	r := loaded(t)
 	for _, place := range handlers {

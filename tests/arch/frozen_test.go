@@ -18,7 +18,8 @@ func TestFrozenValues(t *testing.T) {
 		"policy/access":  "Role",
 		"policy/audit":   "EventType FindingKind",
 		"policy/machine": "RefusalKind",
-		"policy/status":  "AppState NodeState Cause Standing Fate Mode ExitKind",
+		"policy/status":  "AppState NodeState Cause Standing Mode ExitKind",
+		"policy/explain": "Fate",
 
 		"policy/trouble": "Kind Level",
 	} {

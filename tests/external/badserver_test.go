@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/policy/trouble"
 	"github.com/regent/regent/tests/internal/rig"
@@ -68,7 +69,7 @@ func TestLonelyServerKillsNoApp(t *testing.T) {
 			servers[0].Reload(string(routes), "routes: [nats://127.0.0.1:"+fmt.Sprint(servers[0].Route)+"], authorization {user: nobody, password: knows}")
 			wait.For(t, "the owner names the lonely server", func() bool {
 				d, err := w.ask(nc, "node1")
-				dead := d.Troubles().Of(trouble.ReplicaDown)
+				dead := explain.Troubles(&d).Of(trouble.ReplicaDown)
 				return err == nil && len(dead) == 1 && strings.Contains(dead[0].Text, "server s1 ")
 			})
 			if all := w.starts(); len(all) != 1 || !first.alive() {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/trouble"
 	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/kit/natstest"
@@ -35,7 +36,7 @@ func TestEndingCertificatesAreTroublesUntilReplaced(t *testing.T) {
 		t.Helper()
 		wait.For(t, fmt.Sprintf("the troubles are about %q", words), func() bool {
 			d, err := w.ask(nc, "node1")
-			text := strings.Join(d.Troubles().Of(trouble.CertificateExpires, trouble.ServerCertificate).Sentences(), "\n")
+			text := strings.Join(explain.Troubles(&d).Of(trouble.CertificateExpires, trouble.ServerCertificate).Sentences(), "\n")
 			for _, word := range words {
 				if !strings.Contains(text, word) {
 					return false

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/kit/port"
@@ -94,7 +95,7 @@ func (s *shop) awaitAllWell() {
 				return false
 			}
 		}
-		return len(d.Apps) == len(s.apps) && d.Headline().Tone == status.Normal
+		return len(d.Apps) == len(s.apps) && explain.HeadlineOf(&d).Tone == explain.Normal
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/kit/wait"
@@ -115,6 +116,6 @@ apps: {web: {command: [`+program+`]}}
 		t.Errorf("restart without the program: %v", r)
 	}
 	m.Until("the standby misses the program", at, func(d manager.ClusterStatus) bool {
-		return strings.Contains(fmt.Sprint(d.Check().Reasons), "node2@lxw is not ready to take over: a start would fail")
+		return strings.Contains(fmt.Sprint(explain.Check(&d).Reasons), "node2@lxw is not ready to take over: a start would fail")
 	})
 }

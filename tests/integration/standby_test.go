@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/kit/port"
@@ -31,7 +32,7 @@ func TestStandbysThatCannotRunTheAppAreReported(t *testing.T) {
 	m.Until("the app runs on node2", at, func(d manager.ClusterStatus) bool { return d.Apps[0].Node == "node2@lxw" })
 	m.Ready(clients)
 	m.UntilAll("both reasons are known", clients, func(d manager.ClusterStatus) bool {
-		unable := d.Apps[0].UnableStandbys()
+		unable := explain.UnableStandbys(&d.Apps[0])
 		return len(unable) == 2 && unable[0].Standing == status.StandingFailed && unable[1].Standing == status.StandingUndefined
 	})
 	has := func(what, text string, wants ...string) {

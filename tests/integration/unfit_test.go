@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/tests/internal/rig"
 )
 
@@ -40,7 +41,7 @@ func TestMissingProgramOfACheckOrCleanupStopsNoApp(t *testing.T) {
 			var pid int
 			m.Until("the standby misses the program", at, func(d manager.ClusterStatus) bool {
 				pid = d.Apps[0].PID
-				return strings.Contains(fmt.Sprint(d.Check().Reasons), "node2@lxw is not ready to take over: a start would fail")
+				return strings.Contains(fmt.Sprint(explain.Check(&d).Reasons), "node2@lxw is not ready to take over: a start would fail")
 			})
 			says("no other node", "drain", "node1@lxw")
 
@@ -51,7 +52,7 @@ func TestMissingProgramOfACheckOrCleanupStopsNoApp(t *testing.T) {
 				t.Fatal(err)
 			}
 			m.Until("the standby is fit, and web has never stopped", at, func(d manager.ClusterStatus) bool {
-				return len(d.Apps[0].UnableStandbys()) == 0 && d.Apps[0].PID == pid
+				return len(explain.UnableStandbys(&d.Apps[0])) == 0 && d.Apps[0].PID == pid
 			})
 		})
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/appdata"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/machine"
 )
 
@@ -264,7 +265,7 @@ func TestWhyNamesTheLossThatAPauseHoldsBack(t *testing.T) {
 	k.wantWhy("n3", "bring n1@h back. To accept the loss, run: regent takeover myapp --to n2@h --lose-data")
 	k.wantWhy("n3", "regent resume myapp --lose-data")
 	d := k.document("n3")
-	why := d.Explain(d.FindApp("myapp"))
+	why := explain.WhyOf(&d, d.FindApp("myapp"))
 	if text := why.Text(); strings.Count(text, "its copy of the data is incomplete") != 2 {
 		t.Errorf("both copies are incomplete:\n%s", text)
 	}

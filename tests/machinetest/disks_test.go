@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -73,26 +74,26 @@ func TestNoAppIsStoppedForAnotherFileSystemButAFreeOneMayTryIt(t *testing.T) {
 			}
 			c.run(10 * time.Second)
 		}
-		wantVerdict := func(level status.Level, words ...string) {
+		wantVerdict := func(level explain.Level, words ...string) {
 			t.Helper()
 			for _, n := range c.nodes {
-				verdict := n.document().Check()
+				verdict := explain.Check(n.document())
 				for _, w := range append(words, "") {
-					if verdict.Level != level || !strings.Contains(strings.Join(n.document().Notices(), "\n"), w) {
+					if verdict.Level != level || !strings.Contains(strings.Join(explain.Troubles(n.document()).Sentences(), "\n"), w) {
 						t.Errorf("%s says %+v, want %q", n.name, verdict, w)
 					}
 				}
 			}
 		}
 		reads("old", "old", "old")
-		wantVerdict(status.AllWell)
+		wantVerdict(explain.AllWell)
 		reads("old", "new", "old")
-		wantVerdict(status.Degraded, "myapp on n2@", "not that of n1@", "the UUID new, not old")
+		wantVerdict(explain.Degraded, "myapp on n2@", "not that of n1@", "the UUID new, not old")
 		c.wantWhy("n3", "the UUID new, not old")
 		c.wantReply("n2", machine.Command{Verb: machine.VerbTakeover, App: "myapp"}, "is not that of n1@")
 		reads("old", "new", "newer")
 		c.wantReply("n1", machine.Command{Verb: machine.VerbDrain, Node: c.node("n1").name}, "no other node can run")
-		if f := c.node("n3").document().Forecast(c.node("n1").name); f[0].Fate != status.FateHomeless {
+		if f := explain.ForecastOf(c.node("n3").document(), c.node("n1").name); f[0].Fate != explain.FateHomeless {
 			t.Errorf("the forecast is %+v", f)
 		}
 		c.wantStarts("n1", "n1")
@@ -103,9 +104,9 @@ func TestNoAppIsStoppedForAnotherFileSystemButAFreeOneMayTryIt(t *testing.T) {
 		reads("old", "new", "new")
 		c.run(time.Minute)
 		c.wantStarts("", "n2")
-		wantVerdict(status.Degraded, "myapp on n1@", "not that of n2@")
+		wantVerdict(explain.Degraded, "myapp on n1@", "not that of n2@")
 		reads("new", "new", "new")
-		wantVerdict(status.AllWell)
+		wantVerdict(explain.AllWell)
 	})
 }
 
@@ -117,7 +118,7 @@ func TestFailedUnmountIsNotCalledACleanup(t *testing.T) {
 		n.crash("myapp", false)
 		c.run(time.Minute)
 		d := c.node("n2").document()
-		why := d.Explain(d.FindApp("myapp"))
+		why := explain.WhyOf(d, d.FindApp("myapp"))
 		text := why.Text()
 		if !strings.Contains(text, "the unmount failed") || strings.Contains(text, "cleanup") || strings.Contains(text, "on_failure") {
 			t.Error(text)

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/machine"
-	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/kit/scope"
 )
 
@@ -81,8 +81,8 @@ func (c *checked) wantReply(at string, cmd machine.Command, words string) {
 func (c *checked) wantWhy(at, words string) {
 	c.t.Helper()
 	d := c.node(at).document()
-	if why := d.Explain(d.FindApp("myapp")); !strings.Contains(why.Text(), words) || d.Check().Level == status.AllWell && !strings.Contains(words, "moves back") {
-		c.t.Errorf("verdict %+v; want %q in\n%s", d.Check(), words, why.Text())
+	if why := explain.WhyOf(d, d.FindApp("myapp")); !strings.Contains(why.Text(), words) || explain.Check(d).Level == explain.AllWell && !strings.Contains(words, "moves back") {
+		c.t.Errorf("verdict %+v; want %q in\n%s", explain.Check(d), words, why.Text())
 	}
 }
 
@@ -97,7 +97,7 @@ func TestIneligibleNodeTakesNoApp(t *testing.T) {
 		c.wantStarts("n2", "n2")
 		c.wantWhy("n3", "no mount")
 		c.wantReply("n1", machine.Command{Verb: machine.VerbTakeover, App: "myapp"}, "fails the check eligible")
-		if f := c.node("n3").document().Forecast("n2@h", "n3@h")[0]; !strings.Contains(f.Reason, "no mount") {
+		if f := explain.ForecastOf(c.node("n3").document(), "n2@h", "n3@h")[0]; !strings.Contains(f.Reason, "no mount") {
 			t.Errorf("forecast: %+v", f)
 		}
 		c.node("n2").kill()

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -257,7 +258,7 @@ func TestWhyNamesTheNodeWithTheLocalCopy(t *testing.T) {
 		if a.Name == "myapp" && (a.Cause != status.CauseProof || !strings.Contains(a.Error, "local instance on n3")) {
 			c.failWithTrace("why does not tell of the local copy: " + whyLine(a))
 		}
-		if rule := new(status.Document).Explain(&a).Rule; a.Name == "myapp" && !strings.Contains(rule, "regent forget n3@h") {
+		if rule := explain.WhyOf(new(status.Document), &a).Rule; a.Name == "myapp" && !strings.Contains(rule, "regent forget n3@h") {
 			t.Errorf("why names no command that helps: %s", rule)
 		}
 	}

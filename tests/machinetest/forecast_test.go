@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -53,7 +54,7 @@ func TestForecastComesTrue(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c := clusterWith(t, apps()...)
 			c.bootAll()
-			forecasts, died := c.node("n3").document().Forecast("n1@h"), c.now
+			forecasts, died := explain.ForecastOf(c.node("n3").document(), "n1@h"), c.now
 			downFor := map[policy.App]int64{}
 			c.see = func(s Seen) {
 				if s.What == SeenStarted {

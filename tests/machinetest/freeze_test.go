@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/status"
 )
@@ -56,8 +57,8 @@ func TestAppSurvivesAPauseOfTheNetwork(t *testing.T) {
 			t.Run(fmt.Sprint(voters, " voters, ", pause), func(t *testing.T) {
 				c := runningOnN1(t, voters, freezable)
 				c.cutAll(pause)
-				if doc, app := c.node("n1").shows("myapp"); app.State != status.AppFrozen || app.Node != "n1@h" || doc.Check().Level != status.AppDown {
-					t.Errorf("during the pause: %+v, %+v", app, doc.Check())
+				if doc, app := c.node("n1").shows("myapp"); app.State != status.AppFrozen || app.Node != "n1@h" || explain.Check(&doc).Level != explain.AppDown {
+					t.Errorf("during the pause: %+v, %+v", app, explain.Check(&doc))
 				}
 				c.bringBack(2*time.Second, "n2", "n3") // the owner comes last
 				c.bringBack(time.Minute, "n1")
@@ -66,8 +67,8 @@ func TestAppSurvivesAPauseOfTheNetwork(t *testing.T) {
 				c.wantTracedTimes(1, "app_thawed myapp at n1 epoch 1")
 				c.wantTracedTimes(0, "START")
 				c.wantTracedTimes(0, "double_owner")
-				if doc, _ := c.node("n2").shows("myapp"); doc.Check().Level != status.AllWell {
-					t.Errorf("after the pause: %+v", doc.Check())
+				if doc, _ := c.node("n2").shows("myapp"); explain.Check(&doc).Level != explain.AllWell {
+					t.Errorf("after the pause: %+v", explain.Check(&doc))
 				}
 			})
 		}
@@ -167,8 +168,8 @@ func TestOwnerThatNeverReturnsIsReplacedAfterItsHeadStart(t *testing.T) {
 func TestOnlyAppsThatAllowItAreFrozen(t *testing.T) {
 	c := runningOnN1(t, 3, freezable, withApp("other", policy.Freeze{Bar: "it has a mount"}))
 	for app, want := range map[policy.App]string{"myapp": "up to 60 s", "other": "about 1.5 s. Then its node kills it, because it has a mount"} {
-		if doc, a := c.node("n2").shows(app); !strings.Contains(doc.Explain(a).Survives, want) {
-			t.Errorf("%s: %q", app, doc.Explain(a).Survives)
+		if doc, a := c.node("n2").shows(app); !strings.Contains(explain.WhyOf(&doc, a).Survives, want) {
+			t.Errorf("%s: %q", app, explain.WhyOf(&doc, a).Survives)
 		}
 	}
 	c.cutAll(10 * time.Second)
@@ -186,8 +187,8 @@ func TestOnlyAppsThatAllowItAreFrozen(t *testing.T) {
 
 func TestNodeWithoutACgroupKillsAndSaysSo(t *testing.T) {
 	c := runningOnN1(t, 3, freezable, func(c *cluster) { c.node("n1").noCgroup = true })
-	if doc, a := c.node("n2").shows("myapp"); !strings.Contains(doc.Explain(a).Survives, "no cgroup") {
-		t.Errorf("%q", doc.Explain(a).Survives)
+	if doc, a := c.node("n2").shows("myapp"); !strings.Contains(explain.WhyOf(&doc, a).Survives, "no cgroup") {
+		t.Errorf("%q", explain.WhyOf(&doc, a).Survives)
 	}
 	c.cutAll(5 * time.Second)
 	c.wantTracedTimes(1, "fenced at n1")
@@ -275,8 +276,8 @@ func TestNodeThatStopsKillsItsFrozenApp(t *testing.T) {
 
 func TestInstanceWithABarIsKilledAndSaysSo(t *testing.T) {
 	c := runningOnN1(t, 3, freezable, func(c *cluster) { c.node("n1").freezeBar = "its data is far away" })
-	if doc, a := c.node("n2").shows("myapp"); !strings.Contains(doc.Explain(a).Survives, "because its data is far away") {
-		t.Errorf("%q", doc.Explain(a).Survives)
+	if doc, a := c.node("n2").shows("myapp"); !strings.Contains(explain.WhyOf(&doc, a).Survives, "because its data is far away") {
+		t.Errorf("%q", explain.WhyOf(&doc, a).Survives)
 	}
 	c.cutAll(5 * time.Second)
 	c.wantTracedTimes(0, "app_frozen")

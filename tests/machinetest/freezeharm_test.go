@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/tests/kit/scope"
 )
@@ -30,7 +31,7 @@ func (c *cluster) reportCut() {
 func wantSurvival(t *testing.T, c *cluster, want string) {
 	t.Helper()
 	doc, a := c.node("n2").shows("myapp")
-	if got := doc.Explain(a).Survives; !strings.Contains(got, want) {
+	if got := explain.WhyOf(&doc, a).Survives; !strings.Contains(got, want) {
 		t.Errorf("%q lacks %q", got, want)
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/appdata"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/status"
 )
@@ -261,7 +262,7 @@ func TestAServiceStaysWhereItsJobHasLostItsData(t *testing.T) {
 	c.run(10 * time.Minute)
 	wantServiceOn("n1")
 	doc := c.document("n2")
-	if v := doc.Check(); v.Level != status.AppDown {
+	if v := explain.Check(&doc); v.Level != explain.AppDown {
 		t.Errorf("the job has no data: %+v", v)
 	}
 	take := machine.Command{Verb: machine.VerbTakeover, App: "vip"}

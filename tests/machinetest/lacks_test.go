@@ -8,6 +8,7 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/appdata"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/status"
 )
@@ -26,9 +27,9 @@ func TestNothingPromisesAStandbyWhosePortIsTaken(t *testing.T) {
 	st := c.node("n1").m.Status()
 	d := st.Document("c", status.Quorum{OK: true}, nil)
 	for view, text := range map[string]string{
-		"why":  d.Explain(&d.Apps[0]).Candidates[1].Text,
-		"page": d.Rows(time.Time{})[0].Seats[1].Obstacle,
-		"plan": d.Forecast("n1@h")[0].Reason,
+		"why":  explain.WhyOf(&d, &d.Apps[0]).Candidates[1].Text,
+		"page": explain.Rows(&d, time.Time{})[0].Seats[1].Obstacle,
+		"plan": explain.ForecastOf(&d, "n1@h")[0].Reason,
 	} {
 		if !strings.Contains(text, "another program") {
 			t.Errorf("%s says %q", view, text)

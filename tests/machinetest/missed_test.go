@@ -8,8 +8,8 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/applying/missed"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/machine"
-	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/kit/scope"
 )
 
@@ -64,9 +64,9 @@ func (v versions) boots(nodes ...string) {
 // wantNamed checks which nodes the verdict of a node calls outdated.
 func (v versions) wantNamed(at, nodes string) {
 	v.t.Helper()
-	verdict := v.node(at).document().Check()
+	verdict := explain.Check(v.node(at).document())
 	_, named, _ := strings.Cut(strings.Join(verdict.Reasons, "\n"), "a regent apply has not reached ")
-	if named, _, _ = strings.Cut(named, ": "); named != nodes || nodes == "" && verdict.Level != status.AllWell {
+	if named, _, _ = strings.Cut(named, ": "); named != nodes || nodes == "" && verdict.Level != explain.AllWell {
 		v.t.Errorf("verdict of %s: %+v, want %q", at, verdict, nodes)
 	}
 }
@@ -112,12 +112,12 @@ func TestFailoverPrefersNewSettingsButTakesOldOnes(t *testing.T) {
 
 func TestForecastKnowsThatAnOutdatedNodeIsTheLastResort(t *testing.T) {
 	afterMissedApply(t, func(v versions) {
-		if f := v.node("n3").document().Forecast("n2@h")[0]; f.Then != "n3@h" || f.TriesFirst != "" {
+		if f := explain.ForecastOf(v.node("n3").document(), "n2@h")[0]; f.Then != "n3@h" || f.TriesFirst != "" {
 			t.Errorf("with another standby: %+v", f)
 		}
 		v.node("n3").call(machine.Command{Verb: machine.VerbPermit, App: "myapp"})
 		v.run(5 * time.Second)
-		if f := v.node("n3").document().Forecast("n2@h")[0]; f.Then != "n1@h" || !strings.Contains(f.Reason, "old settings") {
+		if f := explain.ForecastOf(v.node("n3").document(), "n2@h")[0]; f.Then != "n1@h" || !strings.Contains(f.Reason, "old settings") {
 			t.Errorf("without one: %+v", f)
 		}
 	})

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -55,7 +56,7 @@ func (c *cluster) wantWhy(at, text string) {
 	c.t.Helper()
 	d := c.document(at)
 	for i := range d.Apps {
-		if why := d.Explain(&d.Apps[i]); why.App == "myapp" && !strings.Contains(why.Text(), text) {
+		if why := explain.WhyOf(&d, &d.Apps[i]); why.App == "myapp" && !strings.Contains(why.Text(), text) {
 			c.failWithTrace("why lacks " + text + ":\n" + why.Text())
 		}
 	}

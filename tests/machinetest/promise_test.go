@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/machine"
-	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/kit/scope"
 )
 
@@ -26,7 +26,7 @@ func TestForecastCountsANodeThatMayTryAgain(t *testing.T) {
 	scope.Slow(t)
 	for _, at := range []string{"n1", "n3"} {
 		c := crashedOnN1(t)
-		f := c.node(at).document().Forecast("n2@h")[0]
+		f := explain.ForecastOf(c.node(at).document(), "n2@h")[0]
 		c.node("n2").kill()
 		c.run(10 * time.Second)
 		c.wantOn(f.Then.Base())
@@ -35,7 +35,7 @@ func TestForecastCountsANodeThatMayTryAgain(t *testing.T) {
 
 func TestDryRunCountsANodeThatMayTryAgain(t *testing.T) {
 	c := crashedOnN1(t)
-	next := c.node("n3").document().Successors("n2@h")["myapp"]
+	next := explain.Successors(c.node("n3").document(), "n2@h")["myapp"]
 	c.order("n3", drain("n2"), "ok")
 	c.wantOn(next.Base())
 }
@@ -58,7 +58,7 @@ func TestDryRunKnowsDependencies(t *testing.T) {
 			c := needing(t, test.db)
 			test.before(c)
 			c.run(10 * time.Second)
-			next := c.node("n2").document().Successors("n1@h")["myapp"]
+			next := explain.Successors(c.node("n2").document(), "n1@h")["myapp"]
 			if c.order("n2", drain("n1"), test.answer); (next != "") != (test.answer == "ok") {
 				t.Errorf("the dry run says %q, and the drain %q", next, test.answer)
 			}
@@ -81,7 +81,7 @@ func TestRefusedDrainNamesAStoppedDependency(t *testing.T) {
 	c.order("n3", machine.Command{Verb: machine.VerbStop, App: "db"}, "ok")
 	c.run(time.Second)
 	c.order("n2", drain("n1"), "myapp starts only after db, which is stopped. Run first: regent start db")
-	steps, cause := c.node("n2").document().DrainSteps("n1@h", false)
+	steps, cause := explain.DrainSteps(c.node("n2").document(), "n1@h", false)
 	if want := "myapp can't move: it starts only after db, which does not run now (stopped)"; steps[0] != want || cause != "db" {
 		t.Errorf("the dry run says %q, because of %q", steps, cause)
 	}
@@ -109,14 +109,14 @@ func TestCheckNamesALocalAppThatIsDownOnOneNode(t *testing.T) {
 	c.bootAll()
 	c.order("n3", machine.Command{Verb: machine.VerbPermit, App: "myapp"}, "ok")
 	c.run(time.Second)
-	if v := c.node("n1").document().Check(); v.Level != status.AllWell {
+	if v := explain.Check(c.node("n1").document()); v.Level != explain.AllWell {
 		t.Errorf("the operator has forbidden the app on n3, but the check says %+v", v)
 	}
 	c.node("n2").failStart = 99
 	c.node("n2").crash("myapp", false)
 	c.run(time.Minute)
 	c.wantOn("n1")
-	if v := c.node("n1").document().Check(); v.Level != status.Degraded || !strings.Contains(v.Reasons[0], "n2@h") {
+	if v := explain.Check(c.node("n1").document()); v.Level != explain.Degraded || !strings.Contains(v.Reasons[0], "n2@h") {
 		t.Errorf("the app fails on n2, but the check says %+v", v)
 	}
 }
@@ -159,7 +159,7 @@ func TestDryRunKnowsAnAppThatWaitsForItsFailover(t *testing.T) {
 	c.bootAll()
 	c.node("n1").kill()
 	c.run(10 * time.Second)
-	steps, cause := c.node("n3").document().DrainSteps("n2@h", false)
+	steps, cause := explain.DrainSteps(c.node("n3").document(), "n2@h", false)
 	if want := "myapp needs n2@h: no other node can run it"; steps[0] != want || cause != "myapp" {
 		t.Errorf("the dry run says %q, because of %q", steps, cause)
 	}

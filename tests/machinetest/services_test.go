@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/status"
 )
@@ -20,7 +21,7 @@ func TestTheServicesOfAProject(t *testing.T) {
 	c.wantShownEverywhere(status.AppRunning, down)
 	c.wantInTrace("service_down")
 	app := c.node("n2").m.Status().Apps[0]
-	if lines := new(status.Document).Explain(&app).Condition; !slices.Contains(lines, "service db: running") || !slices.Contains(lines, "service shop: restarting") {
+	if lines := explain.WhyOf(new(status.Document), &app).Condition; !slices.Contains(lines, "service db: running") || !slices.Contains(lines, "service shop: restarting") {
 		t.Errorf("regent why says %q", lines)
 	}
 

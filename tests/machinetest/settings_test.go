@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/status"
 )
@@ -23,7 +24,7 @@ func (c *cluster) wantForecast(at, afterLoss, afterMove string) {
 	c.t.Helper()
 	d := c.node(at).document()
 	a := d.FindApp("myapp")
-	got := []string{d.Forecast("n1@h")[0].Then.Base(), d.Successor(a).Base(), d.Successors("n1@h")["myapp"].Base()}
+	got := []string{explain.ForecastOf(d, "n1@h")[0].Then.Base(), explain.Successor(d, a).Base(), explain.Successors(d, "n1@h")["myapp"].Base()}
 	if want := []string{afterLoss, afterMove, afterMove}; !slices.Equal(got, want) {
 		c.t.Errorf("the forecasts are %v, want %v", got, want)
 	}
@@ -32,7 +33,7 @@ func (c *cluster) wantForecast(at, afterLoss, afterMove string) {
 func (c *cluster) wantInWhy(at, words string) {
 	c.t.Helper()
 	d := c.node(at).document()
-	if why := d.Explain(&d.Apps[slices.IndexFunc(d.Apps, func(a status.App) bool { return a.Name == "myapp" })]); !strings.Contains(why.Text(), words) {
+	if why := explain.WhyOf(d, &d.Apps[slices.IndexFunc(d.Apps, func(a status.App) bool { return a.Name == "myapp" })]); !strings.Contains(why.Text(), words) {
 		c.t.Errorf("want %q in:\n%s", words, why.Text())
 	}
 }

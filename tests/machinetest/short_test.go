@@ -6,8 +6,10 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
 func shortLease(c *cluster) { c.lease.Short = time.Second }
@@ -15,7 +17,11 @@ func shortLease(c *cluster) { c.lease.Short = time.Second }
 func (c *cluster) wantLeaseLines(want ...string) {
 	c.t.Helper()
 	doc := status.Document{Nodes: c.node("n2").m.Status().Nodes}
-	if got := doc.LeaseLines(); !slices.Equal(got, want) {
+	var got []string
+	for _, found := range explain.Troubles(&doc).Of(trouble.LongLease).Distinct() {
+		got = append(got, found.Text)
+	}
+	if !slices.Equal(got, want) {
 		c.t.Errorf("the status says %q, want %q", got, want)
 	}
 }

@@ -7,8 +7,10 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 	"github.com/regent/regent/tests/kit/scope"
 )
 
@@ -89,7 +91,7 @@ func TestFinishedAppIsNamedUntilSomebodyStopsIt(t *testing.T) {
 	c.powerOff()
 	c.bootAll()
 	c.wantCopies(0)
-	if lines := c.node("n3").document().EndedLines(); len(lines) != 1 || !strings.HasPrefix(lines[0], "myapp has ended by itself") {
+	if lines := explain.Troubles(c.node("n3").document()).Of(trouble.Ended).Sentences(); len(lines) != 1 || !strings.HasPrefix(lines[0], "myapp has ended by itself") {
 		t.Errorf("after a restart of all nodes, the status says %q", lines)
 	}
 	c.order("n2", machine.Command{Verb: machine.VerbStop, App: "myapp", Cluster: true, By: "ann"}, "ok")

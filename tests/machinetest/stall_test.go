@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/kit/scope"
@@ -54,7 +55,7 @@ func TestAppOutlastsAStall(t *testing.T) {
 				doc := st.Document("c", status.Quorum{OK: true}, nil)
 				// A node notices the stall with its first renewal, and its rest has used up to 10 s of Grace.
 				want := regexp.MustCompile(`the store has not answered for 5[7-9] s. Apps run on for another (1[2-9]|2[0-2]) s, but nothing can start or move`)
-				if v := doc.Check(); v.Level != status.Degraded || !want.MatchString(v.Reasons[0]) {
+				if v := explain.Check(&doc); v.Level != explain.Degraded || !want.MatchString(v.Reasons[0]) {
 					t.Errorf("%s says %+v", n.name, v)
 				}
 			}
@@ -279,7 +280,7 @@ func TestWhyNamesAStallThatHasOutlastedTheLease(t *testing.T) {
 	c := runningOnN1(t, 3)
 	why := func() string {
 		d := new(c.node("n1").m.Status()).Document("c", status.Quorum{OK: true}, nil) // a stalled leader answers questions
-		return new(d.Explain(&d.Apps[0])).Text()
+		return new(explain.WhyOf(&d, &d.Apps[0])).Text()
 	}
 	c.stall(80 * time.Second)
 	if text := why(); !strings.Contains(text, "s. Nothing can start or move. Check the disks") {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/policy/trouble/fault"
@@ -14,18 +15,18 @@ func TestAnAppThatKeepsCrashingIsNeverWell(t *testing.T) {
 	t.Parallel()
 	for _, every := range []time.Duration{4 * time.Second, 70 * time.Second} {
 		c := threeNodes(t, policy.Restart{Max: 3, Within: time.Second, Backoff: 100 * time.Millisecond}, "n1", "n2", "n3")
-		isWell := func() bool { return c.node("n3").document().Check().Level == status.AllWell }
+		isWell := func() bool { return explain.Check(c.node("n3").document()).Level == explain.AllWell }
 		for crash := 1; crash <= 4; crash++ {
 			c.node("n1").crash("", false)
 			for range every / time.Second {
 				c.run(time.Second)
 				if crash == 1 && !isWell() || crash >= 3 && isWell() {
-					t.Fatalf("every %v, after crash %d: %+v", every, crash, c.node("n3").document().Check())
+					t.Fatalf("every %v, after crash %d: %+v", every, crash, explain.Check(c.node("n3").document()))
 				}
 			}
 		}
 		c.run(75 * time.Second)
-		if left := c.node("n3").document().Troubles(); len(left) > 0 {
+		if left := explain.Troubles(c.node("n3").document()); len(left) > 0 {
 			t.Errorf("every %v, long after the last crash: %+v", every, left)
 		}
 	}
@@ -41,11 +42,11 @@ func TestAFailedStartAfterEachCrashHidesNoCrashes(t *testing.T) {
 		n1.crash("", false)
 		c.run(40 * time.Second)
 	}
-	if v := n1.document().Check(); v.Level != status.Degraded {
+	if v := explain.Check(n1.document()); v.Level != explain.Degraded {
 		t.Errorf("between two crashes: %+v", v)
 	}
 	c.run(time.Minute)
-	if left := n1.document().Troubles(); len(left) > 0 {
+	if left := explain.Troubles(n1.document()); len(left) > 0 {
 		t.Errorf("long after the last crash: %+v", left)
 	}
 }
@@ -62,7 +63,7 @@ func TestAWorkerMayEndWithoutAnErrorEveryFewMinutes(t *testing.T) {
 		before := n1.runOf("myapp")
 		n1.crash("", true)
 		c.run(70 * time.Second)
-		if found := n1.document().Troubles(); len(found) > 0 || n1.runOf("myapp") <= before {
+		if found := explain.Troubles(n1.document()); len(found) > 0 || n1.runOf("myapp") <= before {
 			t.Fatalf("instance %d follows %d: %+v", n1.runOf("myapp"), before, found)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 )
@@ -92,7 +93,7 @@ func TestASavedTypoStopsNoApp(t *testing.T) {
 		e.want("n1", 0, 0)
 		d := e.node("n3").document()
 		for _, a := range d.Apps {
-			if got := len(a.UnableStandbys()); got != 2 {
+			if got := len(explain.UnableStandbys(&a)); got != 2 {
 				e.t.Errorf("%s has %d unable standbys", a.Name, got)
 			}
 		}

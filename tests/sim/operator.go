@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/status"
 )
@@ -67,7 +68,7 @@ func (w *World) previewDrain(a *simNode, events []machine.Input) func([]machine.
 	}
 	dryRun := func() ([]string, bool) {
 		s := a.m.Status()
-		steps, cause := new(s.Document("default", status.Quorum{OK: true}, nil)).DrainSteps(cmd.Node, cmd.Force)
+		steps, cause := explain.DrainSteps(new(s.Document("default", status.Quorum{OK: true}, nil)), cmd.Node, cmd.Force)
 		return steps, cause != ""
 	}
 	steps, before := dryRun()

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/standby/rehearsal"
 	"github.com/regent/regent/policy/status"
@@ -351,7 +352,7 @@ func (w *World) checkRehearsalWrite(a *simNode, act machine.Write) {
 	case asks && a == l.standby:
 		d := viewOf(a)
 		if c := d.FindApp(rec.App).Candidate(a.name); c.Standing.Unable() && c.Standing != status.StandingNoSession {
-			w.check.Fail("R1", "%s asks for %s, but says: %s", a.name, rec.App, c.Sentence())
+			w.check.Fail("R1", "%s asks for %s, but says: %s", a.name, rec.App, explain.CandidateSentence(c))
 		} else if d.FindNode(a.name).Drained && !l.despiteDrain {
 			w.check.Fail("R1", "%s asks for %s, although it is drained", a.name, rec.App)
 		}

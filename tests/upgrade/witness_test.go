@@ -15,6 +15,7 @@ import (
 
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/kit/natstest"
@@ -65,7 +66,7 @@ func TestReleaseWithoutWitnessesWaitsForPulses(t *testing.T) {
 	var doc status.Document
 	client := service.Client{Conn: natstest.Connect(t, server.URL("other:x")), Cluster: "default"}
 	rig.Check(t, client.Call(t.Context(), owner, service.Request{Verb: service.VerbStatus}, &doc))
-	shown := fmt.Sprint(doc.Notices(), string(metrics))
+	shown := fmt.Sprint(explain.Troubles(&doc).Sentences(), string(metrics))
 	if !regexp.MustCompile(`(?s)Apps run on for another \d+ s.*regent_store_stall_seconds [1-9]`).MatchString(shown) {
 		t.Errorf("the stall is not shown:\n%s", shown)
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/policy/trouble"
 )
@@ -28,7 +29,7 @@ func (p *planner) refuseAsNodesDo() {
 func (p *planner) refuseLosses() {
 	for _, s := range p.wanted {
 		if a := p.status(s.App); leavesData(a, s) {
-			p.refuse("move the app first, and run the command again. "+trouble.ToMoveData(p.doc.Mover(a), s.App, s.Nodes()[0]),
+			p.refuse("move the app first, and run the command again. "+trouble.ToMoveData(explain.Mover(p.doc, a), s.App, s.Nodes()[0]),
 				"%s would lose data: %s leaves its list, and the other nodes have only incomplete copies", s.App, a.DataOn)
 		}
 	}
@@ -40,7 +41,7 @@ func (p *planner) refuseLosses() {
 		for _, n := range p.nodes {
 			if heir := n.Heirs[a.Name]; heir != "" && slices.ContainsFunc(a.Candidates, mayLack) {
 				step := "copy its data to all standbys"
-				if p.doc.Copier(a) == trouble.ByRegent {
+				if explain.Copier(p.doc, a) == trouble.ByRegent {
 					step = "wait until regent status calls its copy complete on all standbys"
 				}
 				p.refuse("keep the name. Or stop "+string(a.Name)+", "+step+", and run the command again while they are up",

@@ -11,6 +11,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/applying/missed"
 	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/policy/trouble"
@@ -104,7 +105,7 @@ func (p *planner) planReloads() {
 				if p.effect("restart %s on %s", app, n.Name); c.Also != "" {
 					p.effect("restart %s together with %s", c.Also, app)
 				}
-			case c.Effect.Applies() && p.status(app).MayReturnTo(n.Name):
+			case c.Effect.Applies() && explain.MayReturnTo(p.status(app), n.Name):
 				p.effect("let %s move back to %s, where it has failed with its old settings", app, n.Name)
 			}
 		}
@@ -148,7 +149,7 @@ func (p *planner) planMoves() {
 
 // standsBy reports whether a node will be a standby of the app. A node that is new in the list follows the cluster's start.
 func standsBy(a *status.App, n node.Name) bool {
-	unable := slices.ContainsFunc(a.UnableStandbys(), func(c status.WhyNode) bool { return c.Node == n })
+	unable := slices.ContainsFunc(explain.UnableStandbys(a), func(c explain.WhyNode) bool { return c.Node == n })
 	return !unable && !a.Candidate(n).Incomplete && (slices.Contains(a.StartedOn, n) || a.Order.Is(policy.OrderStart))
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
@@ -67,7 +68,7 @@ const RefusalMax = 30 * time.Second
 func StandIn(e audit.Event) audit.Event {
 	kind := e.Type
 	e.Detail, e.Who = "", nil
-	e.Type, e.Detail = Refused, fmt.Sprintf("the receiver has refused an event of the type %s: %s. Run: regent events", kind, status.EventText(e))
+	e.Type, e.Detail = Refused, fmt.Sprintf("the receiver has refused an event of the type %s: %s. Run: regent events", kind, explain.EventText(e))
 	return e
 }
 
@@ -89,7 +90,7 @@ const lateAfter = 5 * time.Second
 func New(cluster, sender string, e audit.Event, now time.Time, duplicate bool) Notice {
 	n := Notice{
 		Schema: 1, ID: IDOf(e), Cluster: cluster, Time: e.Time.UTC(), Type: e.Type, App: e.App, Node: e.Node, From: e.From, Epoch: e.Epoch,
-		Text: status.EventText(e), Sender: sender, Duplicate: duplicate,
+		Text: explain.EventText(e), Sender: sender, Duplicate: duplicate,
 	}
 	if IsOwn(e.Type) {
 		n.Text = e.Detail

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/policy/trouble/fault"
@@ -136,7 +137,7 @@ func WhySkip(a *status.App, r Request) string {
 	case c.Standing == status.StandingFailed && fault.OfNode(c.Fault, c.Error) != fault.WrongData:
 		return ""
 	}
-	return status.OneLine(strings.TrimPrefix(c.Sentence(), string(r.On)+": "))
+	return status.OneLine(strings.TrimPrefix(explain.CandidateSentence(c), string(r.On)+": "))
 }
 
 // Lack returns something that the owner of a group has and a standby lacks, or "".
@@ -144,7 +145,7 @@ func Lack(d *status.Document, group []policy.App, n node.Name) string {
 	for _, name := range group {
 		a := cmp.Or(d.FindApp(name), &status.App{})
 		if i := slices.IndexFunc(a.Differences, func(o status.Difference) bool { return o.Node == n && o.Lacks }); i >= 0 {
-			return a.DifferenceText(a.Differences[i])
+			return explain.DifferenceText(a, a.Differences[i])
 		}
 	}
 	return ""
@@ -179,7 +180,7 @@ func Differences(d *status.Document, group []policy.App, n node.Name) (notes []s
 		if a == nil {
 			continue
 		}
-		for _, text := range a.UnlikeLines(n) {
+		for _, text := range explain.UnlikeLines(a, n) {
 			if len(group) > 1 {
 				text = fmt.Sprintf("%s: %s", name, text)
 			}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/standby"
 	"github.com/regent/regent/policy/status"
@@ -125,7 +126,7 @@ func (l Leg) WhyLeft(d *status.Document) string {
 		if !c.Standing.Unable() {
 			return ""
 		}
-		return "the app has left the node: " + status.OneLine(strings.TrimPrefix(c.Sentence(), string(l.To)+": "))
+		return "the app has left the node: " + status.OneLine(strings.TrimPrefix(explain.CandidateSentence(c), string(l.To)+": "))
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/kit/wait"
 )
@@ -34,7 +35,7 @@ func IsReady(nodes int, apps ...policy.App) func(status.Document) bool {
 			}
 		}
 		for _, a := range d.Apps {
-			if slices.Contains(apps, a.Name) && a.State == status.AppRunning && len(a.UnableStandbys()) == 0 {
+			if slices.Contains(apps, a.Name) && a.State == status.AppRunning && len(explain.UnableStandbys(&a)) == 0 {
 				running++
 			}
 		}
@@ -46,7 +47,7 @@ func IsReady(nodes int, apps ...policy.App) func(status.Document) bool {
 // the store to another node. A single request to JetStream can fail during that change.
 func AtRest(d status.Document) bool {
 	a := d.Apps[0]
-	return a.State == status.AppRunning && len(a.UnableStandbys()) == 0 && d.Quorum.OK && d.Quorum.Leader != string(a.Node)
+	return a.State == status.AppRunning && len(explain.UnableStandbys(&a)) == 0 && d.Quorum.OK && d.Quorum.Leader != string(a.Node)
 }
 
 // RunsOn returns the condition that an app runs on a node.

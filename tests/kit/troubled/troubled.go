@@ -7,6 +7,7 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/appdata"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/job"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/standby"
@@ -42,9 +43,9 @@ func Walk(t *testing.T, test func(*testing.T, *status.Document, trouble.Trouble)
 			}
 			d := Well()
 			spoil(cluster{d, &d.Apps[0], &d.Nodes[1], &d.Apps[0].Candidates[1]})
-			found := d.Troubles().Of(row.Kind)
+			found := explain.Troubles(d).Of(row.Kind)
 			if len(found) == 0 {
-				t.Fatalf("the example has only these troubles: %+v", d.Troubles())
+				t.Fatalf("the example has only these troubles: %+v", explain.Troubles(d))
 			}
 			test(t, d, found[0])
 		})

@@ -8,6 +8,7 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/checkup"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/policy/trouble"
@@ -22,7 +23,7 @@ const (
 
 // Machine checks the machine of one node. The status says which apps the node may have to run.
 func Machine(d *status.Document, m *checkup.Machine) []Check {
-	there := d.Troubles().Where(func(t trouble.Trouble) bool { return t.Node == m.Node })
+	there := explain.Troubles(d).Where(func(t trouble.Trouble) bool { return t.Node == m.Node })
 	return slices.Concat(checksOf(there), machine(d, m), wardens(d, m), protection(m))
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/policy/trouble"
@@ -24,7 +25,7 @@ func Singletons(d *status.Document) (checks []Check) {
 	for _, a := range d.Singletons {
 		name := "singleton " + string(a.Name)
 		alone := status.Document{Quorum: d.Quorum, Zone: d.Zone, Apps: []status.App{a}}
-		own := alone.Troubles().Where(func(t trouble.Trouble) bool { return t.App == a.Name })
+		own := explain.Troubles(&alone).Where(func(t trouble.Trouble) bool { return t.App == a.Name })
 		for _, c := range checksOf(own) {
 			c.Name = name
 			checks = append(checks, c)

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/policy/trouble"
 )
@@ -16,7 +17,7 @@ import (
 func Cluster(d *status.Document) []Check {
 	ofNodes := *d
 	ofNodes.Singletons = nil
-	troubles := ofNodes.Troubles()
+	troubles := explain.Troubles(&ofNodes)
 	var checks []Check
 	if d.Quorum.OK {
 		checks = append(checks, Quorum(d))
@@ -28,7 +29,7 @@ func Cluster(d *status.Document) []Check {
 	if short := d.NodesWhere(func(n status.Node) bool { return n.ShortLeaseMS > 0 && n.LeaseReason == "" }); len(short) > 0 {
 		checks = append(checks, ok("lease", "%v holds for %s", time.Duration(d.FindNode(short[0]).LeaseMS)*time.Millisecond, names(short)))
 	}
-	for _, line := range d.Asides() {
+	for _, line := range explain.Asides(d) {
 		checks = append(checks, ok("cluster", "%s", line))
 	}
 	const listedMax = 10 // with more lines about apps, the line about the quorum would scroll away
@@ -42,7 +43,7 @@ func Cluster(d *status.Document) []Check {
 
 // Quorum checks that enough voters are up.
 func Quorum(d *status.Document) Check {
-	if lost := d.Troubles().Of(trouble.NoQuorum); len(lost) > 0 {
+	if lost := explain.Troubles(d).Of(trouble.NoQuorum); len(lost) > 0 {
 		return checkOf(lost[0])
 	}
 	return ok("quorum", "%s sees a quorum (servers: %d, %s)", d.Node, d.Quorum.Servers, d.Quorum.Mode)
@@ -50,7 +51,7 @@ func Quorum(d *status.Document) Check {
 
 // Waiting says what the node that made the status waits for. Cluster and Machine say that too.
 func Waiting(d *status.Document) []Check {
-	return checksOf(d.Troubles().Of(trouble.NodeWaits, trouble.RecordsBehind))
+	return checksOf(explain.Troubles(d).Of(trouble.NodeWaits, trouble.RecordsBehind))
 }
 
 func checksOf(troubles trouble.List) (checks []Check) {

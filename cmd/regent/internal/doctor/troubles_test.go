@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/kit/troubled"
 )
@@ -26,7 +27,7 @@ func TestASpareNodeThatStillStartsIsNotUp(t *testing.T) {
 	if got := fmt.Sprint(Cluster(d)); !strings.Contains(got, "n9@h is starting") || strings.Contains(got, "each is up") {
 		t.Error(got)
 	}
-	if v := d.Check(); v.Level != status.AllWell {
+	if v := explain.Check(d); v.Level != explain.AllWell {
 		t.Errorf("no app needs that node, but the check says %+v", v)
 	}
 }
@@ -35,7 +36,7 @@ func TestAStandbyThatAnOperatorKeepsOutIsNamed(t *testing.T) {
 	for standing, want := range map[status.Standing]string{status.StandingDenied: "not permitted", status.StandingHidden: "a hidden node"} {
 		d := troubled.Well()
 		d.Apps[0].Candidates = append(d.Apps[0].Candidates, status.Candidate{Node: "n3@h", Standing: standing})
-		if got := fmt.Sprint(Cluster(d)); !strings.Contains(got, "web: n3@h is not ready to take over: "+want) || len(d.Troubles()) > 0 {
+		if got := fmt.Sprint(Cluster(d)); !strings.Contains(got, "web: n3@h is not ready to take over: "+want) || len(explain.Troubles(d)) > 0 {
 			t.Error(got)
 		}
 	}

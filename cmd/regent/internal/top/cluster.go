@@ -13,6 +13,7 @@ import (
 	tea "charm.land/bubbletea/v2"
 
 	"github.com/regent/regent/manager/remote"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -26,7 +27,7 @@ type Options struct {
 type cluster interface {
 	why(ctx context.Context, p remote.Picture, a *status.App) []string
 	logs(ctx context.Context, p remote.Picture, a *status.App, tail *remote.LogTail) []string
-	do(ctx context.Context, a status.Action, seen status.Preview) error
+	do(ctx context.Context, a explain.Action, seen explain.Preview) error
 }
 
 // Remote is a real cluster.
@@ -56,10 +57,10 @@ func Run(ctx context.Context, r Remote, o Options) error {
 }
 
 func (r Remote) why(ctx context.Context, p remote.Picture, a *status.App) []string {
-	why, events := p.Explain(a), r.AppEvents(ctx, p, a.Name)
+	why, events := explain.WhyOf(p.Document, a), r.AppEvents(ctx, p, a.Name)
 	why.AddLastMove(events.List)
 	if r.MayReadLogs {
-		why.Excerpts = r.Excerpts(ctx, p.Document, a.ExcerptsOfWhy())
+		why.Excerpts = r.Excerpts(ctx, p.Document, explain.ExcerptsOfWhy(a))
 	}
 	return strings.Split(strings.TrimSpace(why.Text()+"\n"+events.Missing), "\n")
 }
@@ -75,7 +76,7 @@ func (r Remote) logs(ctx context.Context, p remote.Picture, a *status.App, tail 
 	return append(lines, tail.Warnings...)
 }
 
-func (r Remote) do(ctx context.Context, a status.Action, seen status.Preview) error {
+func (r Remote) do(ctx context.Context, a explain.Action, seen explain.Preview) error {
 	preview, err := r.Confirm(ctx, a, remote.Seal(seen))
 	if err != nil {
 		return err

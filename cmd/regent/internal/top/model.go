@@ -10,6 +10,7 @@ import (
 
 	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
@@ -48,8 +49,8 @@ type model struct {
 	visit   int // counts the screens, so that a late answer does not land on another one
 	loading bool
 
-	action  status.Action
-	preview status.Preview
+	action  explain.Action
+	preview explain.Preview
 	message string // the progress or result of the last action, or why a key did nothing
 }
 
@@ -104,21 +105,21 @@ func (m *model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	return m, cmd
 }
 
-func (m *model) rows() []status.Row {
-	return slices.DeleteFunc(slices.Clone(m.picture.Rows), func(r status.Row) bool { return !r.Matches(m.filter) })
+func (m *model) rows() []explain.Row {
+	return slices.DeleteFunc(slices.Clone(m.picture.Rows), func(r explain.Row) bool { return !r.Matches(m.filter) })
 }
 
 // nodes returns the nodes with problems first.
 func (m *model) nodes() []status.Node {
 	nodes := m.picture.KnownNodes()
-	slices.SortStableFunc(nodes, func(a, b status.Node) int { return a.Tone().Compare(b.Tone()) })
+	slices.SortStableFunc(nodes, func(a, b status.Node) int { return explain.NodeTone(&a).Compare(explain.NodeTone(&b)) })
 	return nodes
 }
 
 // seats returns the nodes that the chosen app could be moved to.
-func (m *model) seats() []status.Seat {
-	if i := slices.IndexFunc(m.picture.Rows, func(r status.Row) bool { return r.Name == m.app }); i >= 0 {
-		return slices.DeleteFunc(slices.Clone(m.picture.Rows[i].Seats), func(s status.Seat) bool { return s.Owns })
+func (m *model) seats() []explain.Seat {
+	if i := slices.IndexFunc(m.picture.Rows, func(r explain.Row) bool { return r.Name == m.app }); i >= 0 {
+		return slices.DeleteFunc(slices.Clone(m.picture.Rows[i].Seats), func(s explain.Seat) bool { return s.Owns })
 	}
 	return nil
 }
@@ -135,11 +136,11 @@ func step[T any, N comparable](list []T, name func(T) N, current N, n int) (none
 func (m *model) move(n int) {
 	switch m.screen {
 	case appList:
-		m.app = step(m.rows(), func(r status.Row) policy.App { return r.Name }, m.app, n)
+		m.app = step(m.rows(), func(r explain.Row) policy.App { return r.Name }, m.app, n)
 	case nodeList:
 		m.node = step(m.nodes(), func(n status.Node) node.Name { return n.Name }, m.node, n)
 	case targets:
-		m.target = step(m.seats(), func(s status.Seat) node.Name { return s.Node }, m.target, n)
+		m.target = step(m.seats(), func(s explain.Seat) node.Name { return s.Node }, m.target, n)
 	case logs:
 		m.scroll = min(max(m.scroll-n, 0), m.scrollMax())
 	default:
@@ -165,7 +166,7 @@ func (m *model) press(k tea.KeyPressMsg) tea.Cmd {
 	case key == "y" && m.screen == confirm && m.preview.Refusal == "":
 		return m.start()
 	case key == "enter" && m.screen == targets:
-		m.ask(status.Action{Verb: "takeover", App: m.app, Node: m.target})
+		m.ask(explain.Action{Verb: "takeover", App: m.app, Node: m.target})
 	case onList:
 		return m.pressOnList(key)
 	}
@@ -213,11 +214,11 @@ func (m *model) pressOnList(key string) tea.Cmd {
 	case key == "l":
 		m.open(logs)
 		return m.load()
-	case key == "t" && (!m.picture.MayMove(a) || len(m.seats()) == 0):
-		m.ask(status.Action{Verb: "takeover", App: a.Name, Node: a.Node}) // the preview says why not
+	case key == "t" && (!explain.MayMove(m.picture.Document, a) || len(m.seats()) == 0):
+		m.ask(explain.Action{Verb: "takeover", App: a.Name, Node: a.Node}) // the preview says why not
 	case key == "t":
 		m.open(targets)
-		m.target = m.picture.Successor(a)
+		m.target = explain.Successor(m.picture.Document, a)
 	}
 	return nil
 }
@@ -244,15 +245,15 @@ func (m *model) load() tea.Cmd {
 
 func (m *model) askDrain(n node.Name) {
 	if m.picture.FindNode(n).Drained {
-		m.ask(status.Action{Verb: "undrain", Node: n})
+		m.ask(explain.Action{Verb: "undrain", Node: n})
 	} else {
-		m.ask(status.Action{Verb: "drain", Node: n})
+		m.ask(explain.Action{Verb: "drain", Node: n})
 	}
 }
 
-func (m *model) ask(a status.Action) {
+func (m *model) ask(a explain.Action) {
 	m.open(confirm)
-	if m.action, m.preview = a, m.picture.Preview(a); m.picture.Outdated {
+	if m.action, m.preview = a, explain.PreviewOf(m.picture.Document, a); m.picture.Outdated {
 		m.preview.Refusal = "the cluster does not answer"
 	}
 }

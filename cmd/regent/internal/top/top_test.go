@@ -13,6 +13,7 @@ import (
 
 	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/policy/trouble"
@@ -24,7 +25,7 @@ import (
 const hostile = "\x1b[2J\x1b]0;title\a\r\n\u202e日本語"
 
 // recorder is a cluster that only records actions.
-type recorder chan status.Action
+type recorder chan explain.Action
 
 func (recorder) why(context.Context, remote.Picture, *status.App) []string {
 	return []string{"because"}
@@ -34,7 +35,7 @@ func (recorder) logs(context.Context, remote.Picture, *status.App, *remote.LogTa
 	return []string{strings.Repeat(hostile, 50)}
 }
 
-func (r recorder) do(_ context.Context, a status.Action, _ status.Preview) error {
+func (r recorder) do(_ context.Context, a explain.Action, _ explain.Preview) error {
 	r <- a
 	return nil
 }
@@ -53,7 +54,7 @@ func crowd(sick int) pictureMsg {
 		})
 	}
 	d.Apps[sick].Check = strings.Repeat(hostile, 20)
-	return pictureMsg{Picture: remote.Picture{Document: d, Headline: d.Headline(), Rows: d.Rows(time.Now()), Taken: time.Now()}}
+	return pictureMsg{Picture: remote.Picture{Document: d, Headline: explain.HeadlineOf(d), Rows: explain.Rows(d, time.Now()), Taken: time.Now()}}
 }
 
 func TestKeysActOnTheChosenAppWhileRowsMove(t *testing.T) {
@@ -65,7 +66,7 @@ func TestKeysActOnTheChosenAppWhileRowsMove(t *testing.T) {
 	program.Type("t")
 	program.Send(tea.KeyPressMsg{Code: tea.KeyEnter})
 	program.Type("y")
-	if got := <-actions; got != (status.Action{Verb: "takeover", App: "app001", Node: "n02@h"}) {
+	if got := <-actions; got != (explain.Action{Verb: "takeover", App: "app001", Node: "n02@h"}) {
 		t.Errorf("the action is %+v", got)
 	}
 	teatest.WaitFor(t, program.Output(), func(out []byte) bool { return strings.Contains(string(out), "done") }, teatest.WithDuration(time.Minute))
@@ -111,7 +112,7 @@ func TestScreenShowsEveryKindOfTrouble(t *testing.T) {
 	troubled.Walk(t, func(t *testing.T, d *status.Document, want trouble.Trouble) {
 		m := newModel(t.Context(), recorder(nil), Options{})
 		m.Update(tea.WindowSizeMsg{Width: 500, Height: 24})
-		m.Update(pictureMsg{Picture: remote.Picture{Document: d, Headline: d.Headline(), Rows: d.Rows(time.Now()), Taken: time.Now()}})
+		m.Update(pictureMsg{Picture: remote.Picture{Document: d, Headline: explain.HeadlineOf(d), Rows: explain.Rows(d, time.Now()), Taken: time.Now()}})
 		m.Update(tea.KeyPressMsg{Code: 'p', Text: "p"})
 		if screen := m.View().Content; !strings.Contains(screen, want.Sentence()) {
 			t.Errorf("the screen lacks %q:\n%s", want.Sentence(), screen)

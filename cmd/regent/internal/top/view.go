@@ -10,13 +10,14 @@ import (
 	tea "charm.land/bubbletea/v2"
 	"github.com/charmbracelet/x/ansi"
 
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/status"
 )
 
 // line is one line of the screen. Its text may come from any program, so only draw() turns it into output.
 type line struct {
 	text string
-	tone status.Tone
+	tone explain.Tone
 }
 
 func (m *model) View() tea.View {
@@ -43,7 +44,7 @@ func (m *model) draw(l line) string {
 }
 
 // wrap breaks texts into lines that fit.
-func (m *model) wrap(tone status.Tone, texts ...string) (lines []line) {
+func (m *model) wrap(tone explain.Tone, texts ...string) (lines []line) {
 	for _, text := range texts {
 		if text = clean(text); ansi.StringWidth(text) > m.width {
 			text = strings.ReplaceAll(ansi.Wrap(text, max(m.width-2, 10), ""), "\n", "\n  ")
@@ -77,7 +78,7 @@ func (m *model) top() []line {
 		age = fmt.Sprintf(", as %s saw it %v ago", cmp.Or(p.Node, "the store"), time.Since(p.Taken).Round(time.Second))
 	}
 	lines := []line{{fmt.Sprintf("%s%s (cluster %s%s)", mark(p.Headline.Tone), p.Headline.Title, p.Cluster, age), p.Headline.Tone}}
-	lines = append(lines, shortened(2, m.wrap(status.Normal, strings.Join(p.Headline.Facts, "; ")))...)
+	lines = append(lines, shortened(2, m.wrap(explain.Normal, strings.Join(p.Headline.Facts, "; ")))...)
 	if all := p.Headline.Problems; len(all) > 0 && (m.screen == appList || m.screen == nodeList) {
 		first := m.wrap(p.Headline.Tone, all[0])
 		if lines = append(lines, shortened(2, first)...); len(all) > 1 || len(first) > 2 {
@@ -88,8 +89,8 @@ func (m *model) top() []line {
 }
 
 // mark shows a tone without colours.
-func mark(t status.Tone) string {
-	return map[status.Tone]string{status.Warning: "! ", status.Alarm: "!! "}[t]
+func mark(t explain.Tone) string {
+	return map[explain.Tone]string{explain.Warning: "! ", explain.Alarm: "!! "}[t]
 }
 
 var keys = map[screen]string{
@@ -104,7 +105,7 @@ var keys = map[screen]string{
 
 func (m *model) bottom() (lines []line) {
 	if m.screen == appList {
-		if i := slices.IndexFunc(m.picture.Rows, func(r status.Row) bool { return r.Name == m.app }); i >= 0 {
+		if i := slices.IndexFunc(m.picture.Rows, func(r explain.Row) bool { return r.Name == m.app }); i >= 0 {
 			r := m.picture.Rows[i]
 			notes := slices.Clone(r.Notes)
 			if r.State != status.AppRunning { // the column may be too narrow
@@ -121,7 +122,7 @@ func (m *model) bottom() (lines []line) {
 		}
 	}
 	if m.message != "" {
-		lines = append(lines, shortened(3, m.wrap(status.Normal, m.message))...)
+		lines = append(lines, shortened(3, m.wrap(explain.Normal, m.message))...)
 	}
 	help := keys[m.screen]
 	switch {
@@ -160,29 +161,29 @@ func (m *model) longText() []line {
 	case m.screen == problems && len(m.picture.Headline.Problems) == 0:
 		return []line{{text: "there is no problem"}}
 	case m.screen == problems:
-		return m.wrap(status.Normal, m.picture.Headline.Problems...)
+		return m.wrap(explain.Normal, m.picture.Headline.Problems...)
 	case m.screen == confirm && p.Refusal != "":
-		return m.wrap(status.Warning, p.Title, "This is not possible: "+p.Refusal)
+		return m.wrap(explain.Warning, p.Title, "This is not possible: "+p.Refusal)
 	case m.screen == confirm:
-		lines := m.wrap(status.Normal, p.Title+"?")
+		lines := m.wrap(explain.Normal, p.Title+"?")
 		if p.Warning != "" {
-			lines = append(lines, m.wrap(status.Warning, "Careful: "+p.Warning)...)
+			lines = append(lines, m.wrap(explain.Warning, "Careful: "+p.Warning)...)
 		}
-		lines = append(lines, m.wrap(status.Normal, "", fmt.Sprintf("What will happen (%s):", status.Counted(len(p.Steps), "step")))...)
+		lines = append(lines, m.wrap(explain.Normal, "", fmt.Sprintf("What will happen (%s):", status.Counted(len(p.Steps), "step")))...)
 		for _, step := range p.Steps {
-			lines = append(lines, m.wrap(status.Normal, "- "+step)...)
+			lines = append(lines, m.wrap(explain.Normal, "- "+step)...)
 		}
 		return lines
 	case m.text == nil:
 		return []line{{text: "asking the nodes"}}
 	}
-	return m.wrap(status.Normal, m.text...)
+	return m.wrap(explain.Normal, m.text...)
 }
 
 // row is a row of a table. Its cells are made only if it is on the screen.
 type row struct {
 	cells  func() []string
-	tone   status.Tone
+	tone   explain.Tone
 	chosen bool
 }
 
@@ -245,12 +246,12 @@ func (m *model) appTable(room int) []line {
 func (m *model) nodeTable(room int) []line {
 	var rows []row
 	for _, n := range m.nodes() {
-		rows = append(rows, row{tone: n.Tone(), chosen: n.Name == m.node, cells: func() []string {
-			state := n.StateText()
+		rows = append(rows, row{tone: explain.NodeTone(&n), chosen: n.Name == m.node, cells: func() []string {
+			state := explain.NodeStateText(&n)
 			if slices.Contains(m.picture.Quorum.Voters, n.Name) {
 				state += ",voter"
 			}
-			return []string{string(n.Name), state, fmt.Sprint(len(n.Running)), m.picture.IfLost(n.Name)}
+			return []string{string(n.Name), state, fmt.Sprint(len(n.Running)), explain.IfLost(m.picture.Document, n.Name)}
 		}})
 	}
 	return m.table(room, []string{"NODE", "STATE", "APPS", "IF IT GOES DOWN"}, rows)
@@ -261,7 +262,7 @@ func (m *model) targetTable(room int) []line {
 	for _, s := range m.seats() {
 		r := row{chosen: s.Node == m.target, cells: func() []string { return []string{string(s.Node), cmp.Or(s.Obstacle, "ready")} }}
 		if s.Obstacle != "" {
-			r.tone = status.Warning
+			r.tone = explain.Warning
 		}
 		rows = append(rows, r)
 	}

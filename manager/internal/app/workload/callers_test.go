@@ -22,6 +22,7 @@ import (
 	"github.com/regent/regent/manager/managertest"
 	"github.com/regent/regent/policy/checkup"
 	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/kit/port"
 	"github.com/regent/regent/tests/kit/scope"
@@ -139,7 +140,7 @@ func namesDongle(answer any) bool {
 	return strings.Contains(fmt.Sprintf("%+v", answer), errUnplugged.Error())
 }
 
-func standbyMissesDongle(a status.App) bool { return namesDongle(a.UnableStandbys()) }
+func standbyMissesDongle(a status.App) bool { return namesDongle(explain.UnableStandbys(&a)) }
 
 func TestNewResourceReachesEverybodyWhoAsks(t *testing.T) {
 	p := newPair(t)

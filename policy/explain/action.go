@@ -1,0 +1,359 @@
+package explain
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
+)
+
+// What will a command do? The page and "regent top" show that before they ask for a confirmation. The nodes still
+// decide whether they carry the command out.
+
+// Action is a command that a person is about to give.
+type Action struct {
+	Verb   string     // as on the command line
+	App    policy.App // for a pause, empty means all apps
+	Node   node.Name  // the target of a takeover, or the node to drain
+	For    time.Duration
+	Reason string
+
+	LoseData bool // the person accepts the loss that the preview names
+}
+
+// Preview says what an action will do.
+type Preview struct {
+	Title   string
+	Steps   []string
+	Warning string
+	Refusal string       // why the action is not possible now
+	Apps    []policy.App // the apps that will start, stop or move
+	Nodes   []node.Name  // the nodes that must get the request, one after the other
+
+	LosesData bool // the Warning names a loss, and the action needs Action.LoseData
+}
+
+// Facts is equal for two previews only if they promise the same.
+func (p Preview) Facts() string {
+	return strings.Join(append([]string{p.Title, p.Warning, p.Refusal}, p.Steps...), "\n")
+}
+
+func (p *Preview) add(format string, args ...any) {
+	p.Steps = append(p.Steps, fmt.Sprintf(format, args...))
+}
+
+// PreviewOf says what an action would do now.
+func PreviewOf(d *status.Document, action Action) Preview {
+	p := Preview{Title: action.title(), Nodes: []node.Name{NodeForOrders(d)}}
+	a := d.FindApp(action.App)
+	switch verb := action.Verb; {
+	case !d.Quorum.OK:
+		p.Refusal = d.Quorum.Problem()
+	case verb == "drain", verb == "undrain":
+		previewDrain(d, &p, action)
+	case a == nil && (action.App != "" || verb != "pause" && verb != "resume"):
+		p.Refusal = fmt.Sprintf("there is no app %q", action.App)
+	case a != nil && a.Singleton:
+		p.Refusal = fmt.Sprintf("%s belongs to regent run, so the nodes don't control it", a.Name)
+	case a != nil && a.Follows != "" && (verb == "pause" || verb == "takeover"):
+		p.Refusal = fmt.Sprintf("%s is a job that follows %s, and moves only with it", a.Name, a.Follows)
+	case verb == "trigger":
+		previewTrigger(d, &p, a)
+	case verb == "pause", verb == "resume":
+		previewPause(d, &p, action, a)
+	case verb == "takeover":
+		previewTakeover(d, &p, a, action.Node)
+	case verb == "start":
+		previewStart(d, &p, a)
+	case verb == "stop":
+		previewStop(d, &p, a)
+	case verb == "restart":
+		previewRestart(d, &p, a)
+	default:
+		p.Refusal = fmt.Sprintf("there is no action %q", verb)
+	}
+	return p
+}
+
+func (a Action) title() string {
+	switch verb := strings.ToUpper(a.Verb[:min(len(a.Verb), 1)]) + a.Verb[min(len(a.Verb), 1):]; a.Verb {
+	case "takeover":
+		return fmt.Sprintf("Move %s to %s", a.App, a.Node)
+	case "trigger":
+		return fmt.Sprintf("Run %s now", a.App)
+	case "drain", "undrain":
+		return verb + " " + string(a.Node)
+	default:
+		return verb + " " + cmp.Or(string(a.App), "all apps")
+	}
+}
+
+// NodeForOrders returns a node that can take a command for the whole cluster.
+func NodeForOrders(d *status.Document) node.Name {
+	takesOrders := func(n status.Node) bool { return n.State == status.NodeUp && !n.Hidden }
+	if i := slices.IndexFunc(d.Nodes, takesOrders); i >= 0 && !takesOrders(d.FindNode(d.Node)) {
+		return d.Nodes[i].Name
+	}
+	return d.Node
+}
+
+// MayMove reports whether a command can move the app now, if another node is able to run it.
+func MayMove(d *status.Document, a *status.App) bool {
+	return d.Quorum.OK && !a.Local() && !a.Singleton && a.State != status.AppStopped
+}
+
+func previewTakeover(d *status.Document, p *Preview, a *status.App, to node.Name) {
+	i := slices.IndexFunc(a.Candidates, func(c status.Candidate) bool { return c.Node == to })
+	switch {
+	case a.Local():
+		p.Refusal = fmt.Sprintf("%s is a local app, so it can't move", a.Name)
+	case !MayMove(d, a):
+		p.Refusal = appSentence(a)
+	case a.Node == to:
+		p.Refusal = fmt.Sprintf("%s is on %s already", a.Name, to)
+	case i < 0:
+		p.Refusal = fmt.Sprintf("%s is not in the list of %s", to, a.Name)
+	case a.Candidates[i].Standing.Unable() && a.Candidates[i].Standing != status.StandingIncomplete:
+		p.Refusal = status.OneLine(fmt.Sprintf("%s can't take over: %s", to, standingText(d, a.Candidates[i])))
+	case isPortTaken(d, a, to) && a.Node != "":
+		p.Refusal = fmt.Sprintf("%s can't take over: %s", to, portTakenWords)
+	case a.Candidates[i].Rehearsal.Failed():
+		p.Refusal = fmt.Sprintf("%s can't take over: it has failed its rehearsal. %s", to, trouble.AfterFailedRehearsal(a.Name, to))
+	default:
+		p.Apps, p.Nodes = a.Group(), []node.Name{to}
+		if a.Candidates[i].Incomplete {
+			p.LosesData, p.Warning = true, wouldLose(a, to)+". "+trouble.MoveWithoutLoss(Mover(d, a))
+		} else if a.Node != "" && Copier(d, a) == trouble.ByRegent {
+			p.add("the data is copied to %s before the stop, and the rest after it. If that fails, %s stays on %s", to, a.Name, a.Node)
+		}
+		p.Steps = append(p.Steps, UnlikeLinesOfGroup(d, a, to)...)
+		for _, job := range followersOf(d, a) {
+			p.add("the job %s moves too. A run that is under way may finish first", job.Name)
+		}
+		for _, app := range slices.Backward(p.Apps) {
+			if a.Node != "" {
+				p.add("%s stops on %s", app, a.Node)
+			}
+		}
+		for _, app := range p.Apps {
+			p.add("%s starts on %s when the old instance is gone. The app is down in between", app, to)
+		}
+		p.add("%s stays on %s until you move it, that node goes down, or a node that comes earlier in the list restarts", a.Name, to)
+	}
+}
+
+func previewStart(d *status.Document, p *Preview, a *status.App) {
+	if a.State == status.AppRunning && len(a.DownOn) == 0 && !slices.ContainsFunc(a.Candidates, func(c status.Candidate) bool { return c.Standing == status.StandingUnstarted }) {
+		p.Refusal = appSentence(a)
+		return
+	}
+	if p.Apps = a.Group(); a.Order.Is(policy.OrderStop) {
+		p.Warning = status.OneLine(a.Order.Sentence(d.Zone))
+	}
+	willing := func(c status.Candidate) bool {
+		return mayClaim(c) || c.Standing == status.StandingUnstarted || c.Standing == status.StandingFailed
+	}
+	switch best := choose(withCompleteData(headOf(d, a)), loadOf(d), nil, willing); {
+	case a.Local():
+		p.add("%s starts on each node that has a command for it", a.Name)
+	case a.Node != "":
+		p.add("%s runs on %s. The other nodes of its list become standbys. If one comes earlier in the list, the app may move there", a.Name, a.Node)
+	case best == "":
+		p.add("%s starts as soon as a node can run it%s", a.Name, obstaclesOf(a, nil))
+	default:
+		for _, app := range p.Apps {
+			p.add("%s starts on %s", app, best)
+		}
+	}
+	for _, needed := range lacksDependencies(d, a) {
+		p.add("%s waits until %s runs", a.Name, needed)
+	}
+	p.add("%s stays started when nodes restart", a.Name)
+}
+
+func previewStop(d *status.Document, p *Preview, a *status.App) {
+	if a.Order.Is(policy.OrderStop) {
+		p.Refusal = status.OneLine(a.Order.Sentence(d.Zone))
+		return
+	}
+	p.Apps = a.Group()
+	for _, job := range followersOf(d, a) {
+		p.add("the job %s stops too", job.Name)
+	}
+	for _, app := range slices.Backward(p.Apps) {
+		if hosts := a.Hosts(); len(hosts) > 0 {
+			p.add("%s stops on %s", app, status.ListOf(hosts))
+		}
+	}
+	p.add("no node takes over. %s stays stopped until somebody starts it, also when nodes restart", a.Name)
+	var dependants []policy.App
+	for i := range d.Apps {
+		if b := &d.Apps[i]; slices.ContainsFunc(needsOf(d, b), func(j int) bool { return slices.Contains(p.Apps, d.Apps[j].Name) }) {
+			dependants = append(dependants, b.Name)
+		}
+	}
+	if len(dependants) > 0 {
+		p.Warning = fmt.Sprintf("while %s is stopped, these apps can't start or fail over: %s", a.Name, status.ListOf(dependants))
+	}
+}
+
+func previewRestart(d *status.Document, p *Preview, a *status.App) {
+	if p.Nodes = a.Hosts(); len(p.Nodes) == 0 {
+		p.Refusal = appSentence(a)
+		return
+	}
+	p.Apps = a.Group()
+	if a.Job != nil && a.Together == nil {
+		p.add("a run of %s that is under way is interrupted. The job stays on %s", a.Name, a.Node)
+		return
+	}
+	for _, job := range followersOf(d, a) {
+		p.add("a run of %s that is under way is interrupted", job.Name)
+	}
+	for _, n := range p.Nodes {
+		for _, app := range p.Apps {
+			p.add("%s stops on %s, and starts there again. The app is down in between", app, n)
+		}
+	}
+}
+
+func previewPause(d *status.Document, p *Preview, action Action, a *status.App) {
+	i := slices.IndexFunc(d.Pauses, func(p status.Pause) bool { return p.Order.Name == string(action.App) })
+	switch {
+	case action.Verb == "resume" && i < 0:
+		p.Refusal = "there is no such pause"
+	case action.Verb == "resume":
+		p.add("the pause ends now. It was ordered %s", status.OneLine(d.Pauses[i].Order.Details(d.Zone)))
+		for j := range d.Apps {
+			if b := &d.Apps[j]; b.Cause == status.CausePaused && (a == nil || slices.Contains(a.Group(), b.Name)) {
+				p.Apps = append(p.Apps, b.Name)
+				p.add("%s may move now: the pause has held it", b.Name)
+			}
+		}
+	case a != nil && a.Local():
+		p.Refusal = fmt.Sprintf("%s is a local app, so it never moves", a.Name)
+	default:
+		if i >= 0 {
+			p.add("the new pause replaces the one that was ordered %s", status.OneLine(d.Pauses[i].Order.Details(d.Zone)))
+		}
+		if a == nil {
+			p.add("no app fails over or moves back by itself")
+		} else {
+			for _, app := range a.Group() {
+				p.add("%s does not fail over or move back by itself", app)
+			}
+		}
+		p.add("your own commands still move apps, and no app ever runs twice")
+		p.Warning = "if the node of a paused app dies, the app stays down until that node is back or the pause ends"
+	}
+}
+
+func previewDrain(d *status.Document, p *Preview, action Action) {
+	n := d.FindNode(action.Node)
+	switch {
+	case !slices.ContainsFunc(d.KnownNodes(), func(n status.Node) bool { return n.Name == action.Node }):
+		p.Refusal = fmt.Sprintf("there is no node %q", action.Node)
+	case action.Verb == "undrain" && n.Drain == nil:
+		p.Refusal = fmt.Sprintf("%s is not drained", action.Node)
+	case action.Verb == "undrain":
+		p.add("the drain ends now. It was ordered %s", status.OneLine(n.Drain.Details(d.Zone)))
+		p.add("%s may run apps again, and its local apps start", n.Name)
+		for i := range d.Apps {
+			if a := &d.Apps[i]; a.State != status.AppStopped && prefers(a, n.Name) && !a.Candidate(n.Name).Incomplete {
+				p.Apps = append(p.Apps, a.Name)
+				p.add("%s moves to %s, unless a pause, its settings or a takeover hold it", a.Name, n.Name)
+			}
+		}
+	case n.Drain != nil:
+		p.Refusal = status.OneLine(n.Drain.Sentence(d.Zone))
+	default:
+		var cause policy.App
+		if p.Steps, cause = DrainSteps(d, action.Node, false); cause != "" {
+			p.Refusal = fmt.Sprintf("some apps can't move. To see why, run: regent why %s. To stop such apps, run: regent drain %s --force", cause, action.Node)
+		}
+		p.add("%s takes no app until the drain ends, even if it restarts", action.Node)
+		if p.Apps = n.Running; QuorumLoss(d, action.Node) != "" {
+			p.Warning = fmt.Sprintf("don't stop %s after the drain, because %s", action.Node, QuorumLoss(d, action.Node))
+		}
+	}
+}
+
+// prefers reports whether node n comes earlier in the app's list than the node that has the app now.
+func prefers(a *status.App, n node.Name) bool {
+	return a.Rank(n) >= 0 && (a.Rank(n) < a.Rank(a.Node) || a.Rank(a.Node) < 0)
+}
+
+// DrainSteps says where each app of a node would go. If the drain would be refused, cause is an app that prevents it.
+func DrainSteps(d *status.Document, n node.Name, force bool) (steps []string, cause policy.App) {
+	return StepsOfDrain(d, policy.Order{Name: string(n), Force: force})
+}
+
+// StepsOfDrain is like DrainSteps, with all options of a drain.
+func StepsOfDrain(d *status.Document, o policy.Order) (steps []string, cause policy.App) {
+	var p Preview
+	n, force := node.Name(o.Name), o.Force
+	successors := successorsOf(d, n, o.LoseData)
+	for i := range d.Apps {
+		a := &d.Apps[i]
+		switch next, moves := successors[a.Name]; {
+		case slices.Contains(a.RunningOn, n):
+			p.add("%s would stop on %s: it is a local app", a.Name, n)
+		case !moves && headOf(d, a).BlocksDrain[n] == "":
+		case next == "" && headOf(d, a).BlocksDrain[n] == "" && !a.ShouldRun():
+			p.add("%s is stopping", a.Name)
+		case next == "" && headOf(d, a).BlocksDrain[n] == "" && bestIncomplete(headOf(d, a)) != "":
+			fate := "stay on " + string(n)
+			if force {
+				fate = "stop"
+			}
+			cause := "the other nodes have only incomplete copies, so a move would lose data"
+			if len(a.Stranded) > 0 {
+				cause = "the other nodes lack its state in " + strings.Join(a.Stranded, ", ")
+			}
+			p.add("%s would %s: %s", a.Name, fate, cause)
+		case headOf(d, a).Candidate(next).Incomplete:
+			p.add("%s would move to %s, and lose its latest data, because that copy is incomplete", a.Name, next)
+		case next == "" && headOf(d, a).BlocksDrain[n] == "":
+			p.add("%s would move, but no other node is ready for it now", a.Name)
+		case next != "" && len(successors) > len(a.Group()):
+			p.add("%s would move to %s", a.Name, orEquals(headOf(d, a), next, n))
+		case next != "" && a.IsCopied():
+			p.add("%s would move to %s, after a copy of its latest data", a.Name, next)
+		case next != "":
+			p.add("%s would move to %s", a.Name, next)
+		case force:
+			reason, _ := whyStranded(d, a, n)
+			p.add("%s would stop: %s", a.Name, reason)
+		default:
+			var reason string
+			if reason, cause = whyStranded(d, a, n); moves {
+				p.add("%s can't move: %s", a.Name, reason)
+			} else {
+				p.add("%s needs %s: %s", a.Name, n, reason)
+			}
+		}
+	}
+	if len(p.Steps) == 0 {
+		p.add("no app runs on %s", n)
+	}
+	return p.Steps, cause
+}
+
+// orEquals names the chosen node, and the others of its priority. If several apps move at once, it depends on their order which of these gets one.
+func orEquals(a *status.App, chosen, leaving node.Name) string {
+	equals := a.Nodes[a.Rank(chosen)]
+	others := a.NodesWhere(func(c status.Candidate) bool {
+		return isReady(c) && !c.Incomplete && c.Node != chosen && c.Node != leaving && slices.Contains(equals, c.Node)
+	})
+	all := status.Sorted(append(others, chosen))
+	if len(all) <= 2 {
+		return status.Join(all, " or ")
+	}
+	return "one of " + status.ListOf(all)
+}

@@ -1,0 +1,50 @@
+package explain
+
+import (
+	"fmt"
+
+	"github.com/regent/regent/policy/standby"
+	"github.com/regent/regent/policy/status"
+)
+
+// survivalText returns a line of "regent why", or "".
+func survivalText(a *status.App) string {
+	switch s := a.Survival; {
+	case a.Singleton && a.State == status.AppRunning:
+		return "it survives no outage of the network that outlasts its lease, because regent run can't freeze it"
+	case s == status.Survival{}:
+		return ""
+	case s.Killed == "":
+		return freezeText(a)
+	default:
+		return status.OneLine(fmt.Sprintf("it survives an outage of the network of about %g s. Then its node kills it, because %s", s.Pause().Seconds(), s.Killed))
+	}
+}
+
+func freezeText(a *status.App) string {
+	s := a.Survival
+	text := fmt.Sprintf("it survives an outage of the network of up to %g s, because its node freezes it", s.Pause().Seconds())
+	if s.HeadStartMS <= 0 { // the owner has version 0.4.0
+		return text
+	}
+	if a.What != nil && a.What.Kind == standby.Unit {
+		text += ", and feeds its watchdog if it has WatchdogSec"
+	}
+	text += fmt.Sprintf(". After an outage, that node gets a head start of up to %g s before another takes over", float64(s.HeadStartMS)/1000)
+	if s.Yields {
+		return text + ". If the node loses only the cluster, it kills an instance that holds connections, ports or locks"
+	}
+	return text + ". Because of the key freeze, a frozen instance keeps its connections, ports and locks even beside a successor"
+}
+
+// isFreezable reports whether the app's node would freeze it.
+func isFreezable(a *status.App) bool { return a.Survival.PauseMS > 0 && a.Survival.Killed == "" }
+
+// frozenRule says why an app is frozen.
+func frozenRule(d *status.Document, a *status.App) string {
+	text := fmt.Sprintf("%s has lost its lease, and has frozen %s. The app goes on when that node reaches the store, unless another node has taken over", a.Node, a.Name)
+	if !d.Quorum.OK {
+		return text + ": " + d.Quorum.Problem()
+	}
+	return text + ". " + toWatch
+}

@@ -1,0 +1,45 @@
+package status
+
+import (
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
+)
+
+// NodeState is the state of a node as seen by the node that reports it.
+type NodeState string
+
+// Node states. Their comments are in docs/reference.md.
+const (
+	NodeSyncing NodeState = "syncing" // the node boots, and waits for other nodes
+	NodeUp      NodeState = "up"      // the node has booted, and answers
+	NodeSuspect NodeState = "suspect" // the node is silent, but not proved dead, so it may still run apps
+	NodeDown    NodeState = "down"    // the node is dead, or has never been heard
+	NodeLeft    NodeState = "left"    // the node has shut down in an orderly way
+)
+
+// Alive reports whether a node in this state sends heartbeats.
+func (s NodeState) Alive() bool { return s == NodeUp || s == NodeSyncing }
+
+// Node describes one node.
+type Node struct {
+	Name    node.Name      `json:"name"`
+	State   NodeState      `json:"state"`
+	Hidden  bool           `json:"hidden"`
+	Session policy.Session `json:"session"`
+	Since   policy.Time    `json:"since"`
+	Host    string         `json:"host"`
+	Version string         `json:"version"`
+	Drained bool           `json:"drained"`
+	Drain   *policy.Order  `json:"drain,omitempty"`
+	Joined  policy.Time    `json:"-"` // when its last session or process began
+	Running []policy.App   `json:"running"`
+	PID     int            `json:"pid,omitempty"`      // of the node's process, on its own machine
+	LeaseMS int64          `json:"lease_ms,omitempty"` // the lease that holds now; 0: unknown
+	BadDisk bool           `json:"bad_disk,omitempty"` // it can't write to its data directory
+
+	ShortLeaseMS int64  `json:"short_lease_ms,omitempty"` // the lease in the node's files, if that needs two witnesses
+	LeaseReason  string `json:"lease_reason,omitempty"`   // why the short lease does not hold now
+
+	WardenFails bool    `json:"warden_fails,omitempty"` // it starts wardens, but none keeps running
+	Remarks     Remarks `json:"remarks,omitempty"`
+}

@@ -134,11 +134,6 @@ type Options struct {
 	// Abort ends the program. The node calls it when an app in Go does not return after it was killed.
 	// nil: the node reports the app and calls os.Exit(1). After a stop timeout, it first tries to stop its other apps.
 	Abort func(reason string)
-
-	// Deprecated: Use the fields of NATS that have these names.
-	Server, Creds, JetStream, InboxPrefix string
-	// Deprecated: Use NATS.
-	Access Access
 }
 
 // WardenMode says whether a node needs its warden.
@@ -190,9 +185,6 @@ func (o *Options) complete() (err error) {
 	o.Logger = cmp.Or(o.Logger, slog.Default())
 	if o.Config == nil {
 		return errors.New("no configuration")
-	}
-	if err := o.forwardDeprecated(); err != nil {
-		return err
 	}
 	if o.NATSFor != nil {
 		o.NATS, err = o.NATSFor(o.Config)

@@ -267,7 +267,6 @@ func (r *reporter) firstBootHint(st *machine.Status) []any {
 // print writes a line of an app to the node's own log.
 func (r *reporter) print(l Line) {
 	if r.opts.Output != nil {
-		l.Stderr = l.Stream == "stderr" //lint:ignore SA1019 old programs read it
 		r.opts.Output(l)
 	} else {
 		r.log.Info("output", "app", string(l.App), "epoch", l.Epoch, "stream", l.Stream, "line", l.Text)

@@ -17,9 +17,6 @@ type Line struct {
 	Epoch  Epoch     `json:"epoch"`
 	Stream string    `json:"stream"` // "stdout", "stderr", "regent" for a note about dropped lines, the mark of a run, or an ExcerptKind
 	Text   string    `json:"line"`   // any bytes except a newline
-
-	// Deprecated: Use Stream. Stderr is set only for manager.Options.Output.
-	Stderr bool `json:"-"`
 }
 
 // The streams of the lines that mark the run of a job.

@@ -107,10 +107,7 @@ func (c *conn) repeatHello(ctx context.Context, hello frame) error {
 
 // greeting returns a hello or a welcome.
 func (s *System) greeting(op op, hello uint64, keepAlive bool) frame {
-	f := frame{op: op, conn: hello, node: s.Node(), runID: s.RunID()}
-	if s.opts.pace.batchSize > 0 {
-		f.flags |= flagBatches
-	}
+	f := frame{op: op, conn: hello, node: s.Node(), runID: s.RunID(), flags: flagBatches}
 	if s.opts.Hidden {
 		f.flags |= flagHidden
 	}
@@ -164,9 +161,6 @@ func (c *conn) open(id uint64, greeting *frame) {
 		keepAlive: greeting.flags&flagKeepAlive != 0 || !c.peer.heard,
 		onError:   func() { s.locked(func() { c.close(ConnectionClosed) }) },
 		heardAt:   c.openedAt,
-	}
-	if greeting.flags&flagBatches == 0 {
-		c.stream.pace = unbatched
 	}
 	s.conns[id] = c
 	c.setState(connUnconfirmed)

@@ -96,8 +96,7 @@ func (f *fabric) start(name node.Name, change ...func(*Options)) *System {
 	return s
 }
 
-// paced returns an option that sets how a System batches frames. paced(unbatched) imitates an older
-// node.
+// paced returns an option that sets how a System batches frames.
 func (f *fabric) paced(p pace) func(*Options) { return func(o *Options) { o.pace = &p } }
 
 // kill stops a node's System without notifying the other nodes.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -36,7 +35,6 @@ func TestDeliveryGuaranteesHoldUnderFaults(t *testing.T) {
 			swap:   rapid.SampledFrom([]int{0, 0, 5, 100}).Draw(rt, "reorder"),
 			delay:  time.Duration(rapid.IntRange(0, 300).Draw(rt, "delay")) * time.Millisecond,
 			pace:   rapid.IntRange(0, len(paces)-1).Draw(rt, "pace"),
-			old:    rapid.IntRange(0, 3).Draw(rt, "old"),
 			burst:  rapid.SampledFrom([]int{1, 1, 5, 60}).Draw(rt, "burst"),
 			events: rapid.SliceOfN(rapid.IntRange(0, 11), 0, 12).Draw(rt, "events"),
 		}
@@ -53,7 +51,7 @@ type trial struct {
 	seed               uint64
 	lose, repeat, swap int
 	delay              time.Duration
-	pace, old          int // pace: index in paces; old: the node that can't read batches, 3 for none
+	pace               int // index in paces
 	burst              int // number of messages to send between two pauses
 	events             []int
 }
@@ -157,7 +155,7 @@ func (x trial) run(t *testing.T) []string {
 	rng := rand.New(rand.NewPCG(x.seed, 2))
 	nodes := []node.Name{n1, n2, n3}
 	boot := func(n node.Name) {
-		x.populate(f.start(n, f.paced(x.paceOf(slices.Index(nodes, n)))), nodes, c, rand.New(rand.NewPCG(rng.Uint64(), 3)))
+		x.populate(f.start(n, f.paced(paces[x.pace])), nodes, c, rand.New(rand.NewPCG(rng.Uint64(), 3)))
 	}
 	for _, n := range nodes {
 		boot(n)
@@ -195,13 +193,6 @@ func (x trial) run(t *testing.T) []string {
 	}
 	x.checkLosses(f, c)
 	return c.failures
-}
-
-func (x trial) paceOf(i int) pace {
-	if i == x.old {
-		return unbatched
-	}
-	return paces[x.pace]
 }
 
 func (x trial) checkLosses(f *fabric, c *checker) {

@@ -147,7 +147,7 @@ func (c *conn) dispatch(f *frame) {
 // more than half full. So the sender slows down to the speed of the reader before the mailbox overflows.
 func (c *conn) acknowledge() {
 	box := c.crowded
-	if box == nil || c.stream.pace == unbatched || !box.isCrowded() {
+	if box == nil || !box.isCrowded() {
 		c.crowded = nil
 		c.stream.acknowledge()
 		return

@@ -65,7 +65,7 @@ func (s *System) endScope() {
 			delete(c.spawnedFor, s.id)
 			ref, call := s.newRef(), &call{by: s.anonymous, done: make(chan struct{})}
 			c.calls[ref] = call
-			c.signal(frame{op: opApply, ref: ref, to: s.id}) // 0.1.0 answers that it has no such function
+			c.signal(frame{op: opApply, ref: ref, to: s.id})
 			answers.Go(func() { <-call.done })
 		}
 	}

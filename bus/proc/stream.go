@@ -3,7 +3,6 @@ package proc
 import (
 	"context"
 	"fmt"
-	"math"
 	"slices"
 	"sync"
 	"time"
@@ -38,10 +37,6 @@ var defaultPace = pace{
 	atOnce: 32, batchSize: 32 << 10, gather: time.Millisecond,
 	inFlight: position{4096, 512 << 10}, ackAfter: position{16, 64 << 10},
 }
-
-// unbatched is the pace for connections to nodes of older versions. Those nodes can't read batches, and
-// seldom send acknowledgements.
-var unbatched = pace{inFlight: position{math.MaxUint64, math.MaxUint64}, ackAfter: position{2048, 1 << 20}}
 
 // stream is the flow control of a connection. It numbers the frames and passes them to the
 // transport. If processes send faster than the other node acknowledges, it sends batches: for the

@@ -105,34 +105,6 @@ func TestFastSenderSendsBatchesInOrder(t *testing.T) {
 	}
 }
 
-// TestOldNodesGetNoBatches checks that a node that can't read batches gets none, whichever node
-// connects.
-func TestOldNodesGetNoBatches(t *testing.T) {
-	for _, first := range []node.Name{n1, n2} {
-		inBubble(t, func(t *testing.T, f *fabric) {
-			var out *tapped
-			systems := map[node.Name]*System{n1: f.start(n1, func(o *Options) { out = tap(o) }), n2: f.start(n2, f.paced(unbatched))}
-			pid := startProcess(t, systems[n2], "", sum(t))
-			ctx := t.Context()
-			if err := systems[first].Connect(ctx, map[node.Name]node.Name{n1: n2, n2: n1}[first]); err != nil {
-				t.Fatal(err)
-			}
-			const n = 5000
-			for i := range n {
-				if err := systems[n1].Send(ctx, pid, numbered(i, 100)); err != nil {
-					t.Fatal(err)
-				}
-			}
-			if got, err := Call[int](ctx, systems[n1], pid, nil); err != nil || got != n {
-				t.Errorf("%d of %d have arrived: %v", got, n, err)
-			}
-			if out.batches.Load() > 0 {
-				t.Errorf("%d batches", out.batches.Load())
-			}
-		})
-	}
-}
-
 // TestUnacknowledgedDataIsLimited sends to a node that acknowledges nothing. The servers must get only a
 // limited amount, and the sender must wait.
 func TestUnacknowledgedDataIsLimited(t *testing.T) {
@@ -308,9 +280,6 @@ func (*pipe) MaxFrame() int                          { return 1 << 20 }
 
 // BenchmarkSend measures the sender and the receiver of a one-way message, without NATS.
 func BenchmarkSend(b *testing.B) { benchmarkSend(b, defaultPace) }
-
-// BenchmarkSendAlone is like BenchmarkSend, without batches.
-func BenchmarkSendAlone(b *testing.B) { benchmarkSend(b, unbatched) }
 
 // piped returns a System, and a process on another node that replies to each call. Both run until the test ends.
 func piped(t testing.TB, p pace) (from *System, to PID, frames func() int64) {

@@ -45,9 +45,6 @@ type Options struct {
 	Names   Names        // stores the global names; nil: no global names
 	Logger  *slog.Logger // nil: no log
 
-	// Deprecated: Use RunID.
-	Life RunID
-
 	pace *pace // nil: defaultPace
 }
 
@@ -94,7 +91,6 @@ type core struct {
 // New returns a System. The caller must keep Run running, pass all frames to Receive, and pass news
 // about other nodes to Heard and Lost.
 func New(o Options) (*System, error) {
-	o.RunID = cmp.Or(o.RunID, o.Life)
 	o.Suspicion = cmp.Or(max(o.Suspicion, 0), 750*time.Millisecond)
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	o.pace = cmp.Or(o.pace, &defaultPace)

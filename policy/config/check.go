@@ -50,7 +50,6 @@ func (d *decoder) finish() {
 	c.RulesGiven = c.Rules != ""
 	c.Rules = cmp.Or(c.Rules, d.distributedRules, d.appRules, d.lastRules)
 	c.Sync.Defined = c.Sync.Timeout != 0
-	d.shortenLease(c)
 	d.finishApps(c)
 	d.checkNames(c)
 	d.checkCluster(c)

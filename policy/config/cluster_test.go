@@ -138,6 +138,10 @@ func TestLeaseSettingsAreValidated(t *testing.T) {
 	if d, ok := errors.AsType[Diagnostic](err); !ok || d.Position != (Position{File: "c.yaml", Line: 2, Column: 8}) {
 		t.Errorf("short lease: %v", err)
 	}
+	_, err = yamlConfig(t, "lease: 1h").Timing(false)
+	if err == nil || !strings.Contains(err.Error(), "1:8: lease 1h0m0s is too long, at most 10m0s") {
+		t.Errorf("a lease of an hour: %v", err)
+	}
 	_, err = yamlConfig(t, "kv_outage: 9s").Timing(false)
 	if d, ok := errors.AsType[Diagnostic](err); !ok || d.Position != (Position{File: "c.yaml", Line: 1, Column: 12}) {
 		t.Errorf("long outage: %v", err)

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/config/tree"
 	"github.com/regent/regent/policy/node"
 )
 
@@ -204,7 +205,7 @@ type App struct {
 	DatabaseCopies DatabaseCopies
 
 	CrashLoopGiven bool // a file sets "on_crash_loop", which overrides the default of the app's type
-	Overlap        bool // a file says "takeover: overlap", which acts as "exclusive"
+	Overlap        bool // SHIM: never set
 
 	StopTimeoutGiven bool // the app is a unit, and a file sets "stop.timeout"
 	RestartGiven     bool // the app has a health check, and a file sets "restart" to its defaults
@@ -353,3 +354,16 @@ func failback(f *policy.Failback) field {
 		{"max_per_hour", optionalInteger(&f.MaxPerHour, 1, policy.FailbacksMax), "How often it may move back."},
 	}).printIfUnset(func() bool { return *f == policy.Failback{} }, "")
 }
+
+// takeoverMode reads the key takeover.
+func takeoverMode(a *App) field {
+	return oneOf(&a.Takeover, policy.Exclusive, policy.Never).before(func(d *decoder, v *tree.Value) {
+		if v.Text == "overlap" {
+			d.errorf(v.At, "takeover can't be overlap: the old copy always stops before the new one starts").Hint = "remove the key; docs/embed.md says how the new instance gets its state"
+			v.Text = string(policy.Exclusive) // so that there is no second error
+		}
+	})
+}
+
+// SHIM
+const OverlapWarning = ""

@@ -16,10 +16,10 @@ type Survey struct {
 	Specs        []policy.Spec `json:"specs,omitempty"`
 	ClusterSpecs []policy.Spec `json:"cluster_specs,omitempty"`
 	OtherLists   bool          `json:"other_lists,omitempty"` // the node has not reloaded Specs, which say whose units it takes
-	JobsFollow   bool          `json:"jobs_follow,omitempty"` // the node counts no job as a member of a group; version 0.3.0 does
+	JobsFollow   bool          `json:"jobs_follow,omitempty"` // always true; without it, a command of 0.6.0 gives no job a group
 	Hashes       Settings      `json:"hashes"`                // of OwnSettings
 
-	// ApplyPlan names the node's plan in a reload that is meant for all nodes, also for those that are down. Version 0.3.0 has none.
+	// ApplyPlan names the node's plan in a reload that is meant for all nodes, also for those that are down.
 	ApplyPlan string `json:"apply_plan,omitempty"`
 
 	Apps    []policy.App                `json:"apps,omitempty"` // the node could run these apps with the files

@@ -64,11 +64,6 @@ type Start struct {
 	Payload   []byte       `json:"-"` // only apps in Go get this field and the next two
 	Processes *proc.System `json:"-"`
 	Owner     Owner        `json:"-"`
-
-	// Deprecated: Use StartType.
-	Kind policy.StartType `json:"-"`
-	// Deprecated: Provisional is always false, because instances never overlap.
-	Provisional bool `json:"-"`
 }
 
 // Owner is the *manager.Node that runs an instance.
@@ -90,7 +85,4 @@ type NATS struct {
 	Token func() (string, error)
 	Sign  func(nonce []byte) ([]byte, error)
 	TLS   func() *tls.Config
-
-	// Deprecated: Use Store.
-	Stream string
 }

@@ -40,8 +40,7 @@ type Go struct {
 	Abort func(reason error)
 	// Handovers carries the state between the instances of a distributed app. It may be nil.
 	Handovers Handovers
-	// Overlap is set for an app with "takeover: overlap". If Start fails in a takeover, Overlap gets the error, and
-	// the app is made and started once more, as in a failover.
+	// SHIM: nothing reads Overlap.
 	Overlap func(failure error)
 }
 
@@ -101,7 +100,7 @@ type goApp struct {
 	app      Application
 	result   <-chan error // delivers the result of Run
 
-	endProcesses func() // ends the context of the latest Start, and waits for its processes
+	endProcesses func() // ends the context of Start, and waits for its processes
 
 	untilKill context.Context // for PrepStop and Stop
 	ctx       context.Context // for the other callbacks; also ends with a stop, and when Run returns
@@ -123,7 +122,7 @@ func (a *goApp) startWith(g Go) error {
 				return err
 			}
 		}
-		return a.callStart(g)
+		return a.makeAndStart(g)
 	})
 	if err != nil {
 		return err
@@ -145,6 +144,13 @@ func (a *goApp) startWith(g Go) error {
 	return err
 }
 
+// stopsWithState is an app whose method Stop the node would never call. Such an app might lose data without a word.
+type stopsWithState interface {
+	Stop(ctx context.Context) ([]byte, error)
+}
+
+var errStopsWithState = errors.New("the app's method Stop must return only an error. Return the state from the method HandOver: see docs/embed.md")
+
 func (a *goApp) makeAndStart(g Go) error {
 	ctx, cancel := context.WithCancel(a.ctx)
 	a.endProcesses = cancel
@@ -152,11 +158,13 @@ func (a *goApp) makeAndStart(g Go) error {
 		processes, wait := g.Owner.Processes().Scope(ctx)
 		a.start.Owner, a.start.Processes, a.endProcesses = g.Owner, processes, func() { cancel(); wait(a.untilKill) }
 	}
-	a.app, a.start.Kind = g.New(), a.start.StartType
+	a.app = g.New()
+	if _, ok := a.app.(stopsWithState); ok {
+		return errStopsWithState
+	}
 	if g.Handovers != nil && a.start.Epoch > 0 { // a local app has no epoch, and no successor
 		_, handsOver := a.app.(Predecessor)
-		_, returnsPayload := a.app.(payloadStopper)
-		a.start.Payload = g.Handovers.Inherit(a.ctx, a.start.App, a.start.Epoch, handsOver || returnsPayload)
+		a.start.Payload = g.Handovers.Inherit(a.ctx, a.start.App, a.start.Epoch, handsOver)
 		if a.untilKill.Err() != nil { // the node may have lost its right while Inherit waited
 			return context.Cause(a.ctx)
 		}
@@ -223,8 +231,7 @@ func (a *goApp) awaitEnd() (_ Result, state []byte) {
 	a.cancel(ErrStopped)
 	<-a.result
 	a.endProcesses()
-	predecessor, handsOver := a.app.(Predecessor)
-	if handsOver {
+	if predecessor, ok := a.app.(Predecessor); ok {
 		unlessKilled("HandOver", func() (err error) {
 			if state, err = predecessor.HandOver(a.untilKill); err != nil {
 				state = nil
@@ -232,17 +239,8 @@ func (a *goApp) awaitEnd() (_ Result, state []byte) {
 			return err
 		})
 	}
-	switch app := a.app.(type) {
-	case Stopper:
+	if app, ok := a.app.(Stopper); ok {
 		unlessKilled("Stop", func() error { return app.Stop(a.untilKill) })
-	case payloadStopper:
-		unlessKilled("Stop", func() error {
-			payload, err := app.Stop(a.untilKill)
-			if !handsOver {
-				state = payload
-			}
-			return err
-		})
 	}
 	if a.instance.Killed() != nil {
 		return Result{Started: true, Reason: "killed: " + context.Cause(a.untilKill).Error()}, nil

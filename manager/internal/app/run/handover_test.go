@@ -41,25 +41,15 @@ func (p predecessor) HandOver(ctx context.Context) ([]byte, error) {
 	return []byte("state"), p.handOver(ctx)
 }
 
-// oldStopper has the method Stop in the form from before version 0.1.0.
-type oldStopper struct{ predecessor predecessor }
+type stateFromStop struct{ predecessor }
 
-func (o oldStopper) Start(ctx context.Context, s Start) error { return o.predecessor.Start(ctx, s) }
-func (o oldStopper) Run(ctx context.Context) error            { return o.predecessor.Run(ctx) }
-func (o oldStopper) Stop(ctx context.Context) ([]byte, error) { return o.predecessor.HandOver(ctx) }
-
-// halfConverted has HandOver, and still the old Stop.
-type halfConverted struct{ predecessor }
-
-func (halfConverted) Stop(context.Context) ([]byte, error) { return nil, errors.New("broken") }
+func (stateFromStop) Stop(context.Context) ([]byte, error) { return nil, nil }
 
 func TestWhatAnInstanceInheritsAndLeaves(t *testing.T) {
 	works := func(context.Context) error { return nil }
 	fails := func(context.Context) error { return errors.New("broken") }
 	overruns := func(ctx context.Context) error { <-ctx.Done(); return nil }
 	asItIs := func(p predecessor) Application { return p }
-	old := func(p predecessor) Application { return oldStopper{p} }
-	both := func(p predecessor) Application { return halfConverted{p} }
 	for name, tt := range map[string]struct {
 		app      func(predecessor) Application
 		handOver func(context.Context) error
@@ -70,9 +60,6 @@ func TestWhatAnInstanceInheritsAndLeaves(t *testing.T) {
 		"HandOver":              {asItIs, works, 7, []string{"inherit 7 true", `leave 7 "state"`}, "stopped"},
 		"HandOver fails":        {asItIs, fails, 7, []string{"inherit 7 true", `leave 7 ""`}, "HandOver: broken"},
 		"HandOver is too slow":  {asItIs, overruns, 7, []string{"inherit 7 true", `leave 7 ""`}, "killed"},
-		"the old Stop":          {old, works, 7, []string{"inherit 7 true", `leave 7 "state"`}, "stopped"},
-		"the old Stop fails":    {old, fails, 7, []string{"inherit 7 true", `leave 7 "state"`}, "Stop: broken"},
-		"HandOver and old Stop": {both, works, 7, []string{"inherit 7 true", `leave 7 "state"`}, "Stop: broken"},
 		"an app without either": {func(p predecessor) Application { return p.script }, works, 7, []string{"inherit 7 false", `leave 7 ""`}, "stopped"},
 		"a local app":           {asItIs, works, 0, nil, "stopped"},
 	} {
@@ -111,35 +98,13 @@ func TestAppIsNotStartedIfItWasKilledWhileItsStateWasRead(t *testing.T) {
 	})
 }
 
-func TestOnlyAnAppForOverlapRepeatsAFailedTakeoverAsFailover(t *testing.T) {
-	for _, tt := range []struct {
-		overlap bool
-		want    []policy.StartType
-	}{
-		{true, []policy.StartType{policy.StartTakeover, policy.StartFailover}},
-		{false, []policy.StartType{policy.StartTakeover}},
-		{true, []policy.StartType{policy.StartNormal}},
-	} {
-		in(t, func(t *testing.T) {
-			var told []policy.StartType
-			var previous context.Context
-			reported := 0
-			g := Go{StopTimeout: time.Second, New: func() Application {
-				return &script{start: func(ctx context.Context, s Start) error {
-					if ctx.Err() != nil || previous != nil && previous.Err() == nil {
-						t.Error("an attempt must have the only context that has not ended")
-					}
-					previous = ctx
-					told = append(told, s.Kind)
-					return errors.New("no predecessor")
-				}}
-			}}
-			if tt.overlap {
-				g.Overlap = func(error) { reported++ }
-			}
-			if g.Start(Start{StartType: tt.want[0]}).Result().Started || !slices.Equal(told, tt.want) || reported != len(told)-1 {
-				t.Errorf("overlap %t: starts %q with %d reports, want %q", tt.overlap, told, reported, tt.want)
-			}
-		})
-	}
+func TestAppWhoseStopReturnsStateIsNotStarted(t *testing.T) {
+	in(t, func(t *testing.T) {
+		p := predecessor{script: &script{}}
+		i := Go{New: func() Application { return stateFromStop{p} }, StopTimeout: time.Second}.Start(Start{})
+		if err := i.Result().Err; !errors.Is(err, errStopsWithState) {
+			t.Errorf("the start ends with %v", err)
+		}
+		p.expect(t)
+	})
 }

@@ -83,7 +83,6 @@ type Instance struct {
 	stuck   chan int
 	exit    Result // valid when done is closed
 	pid     atomic.Int64
-	lines   atomic.Pointer[func() string] // see deprecated.go
 
 	gone    chan struct{}
 	cleanUp func() error // nil: there is no cleanup

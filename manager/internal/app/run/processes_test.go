@@ -81,22 +81,3 @@ func TestProcessesEndWithTheInstance(t *testing.T) {
 		})
 	}
 }
-
-func TestProcessesOfAFailedAttemptEndBeforeTheNext(t *testing.T) {
-	in(t, func(t *testing.T) {
-		a := &script{start: func(_ context.Context, s Start) error {
-			if s.StartType == policy.StartTakeover {
-				return errors.New("no predecessor")
-			}
-			return nil
-		}}
-		g := withWorker(t, a, KillGrace/2)
-		g.Overlap = func(error) {}
-		i := g.Start(Start{StartType: policy.StartTakeover})
-		<-i.Started()
-		time.Sleep(time.Hour)
-		a.expect(t, "start", "worker gone", "start")
-		i.Stop()
-		<-i.Done()
-	})
-}

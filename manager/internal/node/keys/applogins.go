@@ -106,7 +106,7 @@ func (l *AppLogins) ForGo(ctx context.Context, s *run.Start) error {
 		return login, err
 	})
 	s.NATS = &run.NATS{
-		URL: via.url, Inbox: rights.Inbox, Store: rights.Store, Stream: rights.Store, //lint:ignore SA1019 old programs read Stream
+		URL: via.url, Inbox: rights.Inbox, Store: rights.Store,
 		Token: login.Token, Sign: login.Sign, TLS: login.TLS,
 	}
 	return nil

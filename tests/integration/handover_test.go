@@ -1,15 +1,14 @@
-package compat
+package integration
 
 import (
 	"bytes"
 	"context"
-	"errors"
-	"fmt"
 	"sync"
 	"testing"
 
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/kit/wait"
 )
@@ -85,43 +84,12 @@ func TestHandoverBetweenNodes(t *testing.T) {
 	r.moves(append(largest, 0), nil, takeover(c, "node3"))
 	r.moves([]byte("stop"), []byte("stop"), func() error {
 		n := c.Nodes["node1"]
-		return errors.Join(n.StopInCluster(t.Context(), "a"), n.StartInCluster(t.Context(), "a", ""))
+		if err := n.Call(t.Context(), machine.Command{Verb: machine.VerbStop, App: "a", Cluster: true, By: "test"}); err != nil {
+			return err
+		}
+		return n.Call(t.Context(), machine.Command{Verb: machine.VerbStart, App: "a", Cluster: true, By: "test"})
 	})
 	c.Ready("a")
 	r.moves(nil, nil, takeover(c, "node3"))
 	r.moves([]byte("shutdown"), []byte("shutdown"), func() error { c.Halt("node3"); return nil })
-}
-
-// The nodes in Go reach the external NATS with the options of the first release. The node of version 0.1.0 runs
-// the app as a command.
-func TestHandoverBesideVersion010(t *testing.T) {
-	server := rig.StartServer(t, rig.JetStream+"authorization { user: u, password: p }\n")
-	r, c := &relay{t: t}, rig.NewCluster(t, "distributed: [{app: a, nodes: [node1@lxw, node2@lxw, node3@lxw]}]\napps: {a: {command: [sleep, '1000']}}\n")
-	c.Apps = r.apps
-	h := rig.NewHost(t)
-	c.Cookie = rig.Cookie(t, h.Read("cookie"))
-	external := func(o *manager.Options) {
-		o.Server, o.Access = server.URL(""), manager.Access{User: "u", Password: "p"} //lint:ignore SA1019 old programs set them
-	}
-	c.Boot("node1", external)
-	c.Boot("node2", external)
-	h.Program = rig.Release(t, version010)
-	old := func(args ...string) error {
-		if r := h.Run(append(args, "--server", server.URL("u:p"))...); r.Code != 0 {
-			return fmt.Errorf("%q: %+v", args, r)
-		}
-		return nil
-	}
-	node3 := h.Begin("node", "--sname", "node3@lxw", "--config", c.Dir+"/cluster.yaml", "--server", server.URL("u:p"))
-	c.Until("three nodes", "node1", rig.IsReady(3))
-	rig.Check(t, old("start", "a"))
-	c.Until("the app", "node2", rig.IsReady(3, "a"))
-
-	r.moves([]byte("one"), []byte("one"), takeover(c, "node2"))
-	r.moves([]byte("two"), nil, func() error { // the old node has the epoch between
-		return errors.Join(old("takeover", "a", "--to", "node3@lxw"), old("backup", "backup.json"), old("verify"), old("takeover", "a", "--to", "node1@lxw"))
-	})
-	if node3.Terminate() != 0 || bytes.Contains([]byte(node3.Stderr()), []byte("handover")) {
-		t.Errorf("the old node says:\n%s", node3.Stderr())
-	}
 }

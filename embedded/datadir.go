@@ -82,7 +82,7 @@ type marker struct {
 	Name    string `json:"name"`
 	Cluster string `json:"cluster"`
 
-	Identity string `json:"identity,omitempty"` // the accounts of the first release; see firstrelease.go
+	Identity string `json:"identity,omitempty"` // the accounts of the first release; see migrate.go
 }
 
 // fits reports whether a server with the wanted marker may use the data directory.
@@ -97,13 +97,6 @@ func (o *Options) marker() marker {
 		m.Mode = "clustered"
 	}
 	return m
-}
-
-// WasStandalone reports whether a standalone server has written the data directory. It must stay standalone.
-func WasStandalone(dir string) bool {
-	var found marker
-	_, err := disk.ReadJSON(filepath.Join(dir, markerFile), &found)
-	return err == nil && found.Mode == "standalone"
 }
 
 func (m marker) String() string { return fmt.Sprintf("%s (%s, cluster %s)", m.Name, m.Mode, m.Cluster) }
@@ -134,6 +127,7 @@ func (m marker) ensure(dir string) error {
 	return nil
 }
 
+// write returns when the marker would survive a power failure.
 func (m marker) write(dir string) error {
 	data, _ := json.Marshal(m) // can't fail
 	if err := cred.WriteSecret(filepath.Join(dir, markerFile), append(data, '\n')); err != nil {

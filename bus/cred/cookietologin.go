@@ -102,12 +102,6 @@ func (c Cookie) root(cluster string) []byte {
 	return argon2.IDKey(value, salt, argonPasses, argonKiB, argonThreads, keyBytes)
 }
 
-// FirstFingerprint returns the fingerprint that the first release gave to the cookie. It is in the data of
-// that release. The call takes up to a second and 64 MiB.
-func (c Cookie) FirstFingerprint() string {
-	return fingerprint(argon2.IDKey([]byte(c.value()), []byte("regent cookie 1"), argonPasses, argonKiB, argonThreads, keyBytes))
-}
-
 func newAuthority(root []byte, cluster string) *Authority {
 	nkey := func(prefix nkeys.PrefixByte, label string) nkeys.KeyPair {
 		return must(nkeys.FromRawSeed(prefix, expand(root, label, cluster)))

@@ -45,15 +45,6 @@ func (m CookieMemory) After(from, to Cookies) CookieMemory {
 	return CookieMemory{to, dropped[max(0, len(dropped)-droppedMax):]}
 }
 
-// Renamed returns the memory with another fingerprint for the same cookie.
-func (m CookieMemory) Renamed(from, to string) CookieMemory {
-	all := slices.Concat([]string{m.Use, m.Also}, m.Dropped)
-	if i := slices.Index(all, from); i >= 0 {
-		all[i] = to
-	}
-	return CookieMemory{Cookies{all[0], all[1]}, all[2:]}
-}
-
 // Resume returns the cookies with which a node starts. The remembered cookies override the cookie
 // files, because the operator renames the files only after a change. ok is false if all given cookies were dropped.
 func (m CookieMemory) Resume(given Cookies) (_ Cookies, ok bool) {

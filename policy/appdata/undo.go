@@ -63,7 +63,7 @@ func EndsWith(r Record, written map[string]Entry) bool {
 func AsSeen(r Record, found []Found) (Record, []Found) {
 	r, found = Renamed(r, found), slices.Clone(found)
 	for i, f := range found {
-		if f.Stamp.SameOwner(r.Dirs[f.Name].Stamp) { // a node of version 0.4.0 may have gone on with an undone stamp
+		if r.goesOnWith(f) {
 			continue
 		}
 		for _, u := range r.Undone {

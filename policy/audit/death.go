@@ -58,12 +58,12 @@ type Seen map[string]bool
 
 // First reports whether e is new to the reader, and remembers e.
 func (s Seen) First(e Event) bool {
-	id := e.ID()
-	switch {
-	case e.Session != "" && (e.Type == NodeDown || e.Type == Certified): // an older version reports a death under its own ID
-		id = string(e.Type) + " " + string(e.Session)
-	case e.Process == "":
-		return true
+	id, isDeath := e.idOfDeath()
+	if !isDeath {
+		if e.Process == "" {
+			return true
+		}
+		id = e.ID()
 	}
 	seen := s[id]
 	s[id] = true

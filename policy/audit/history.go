@@ -94,9 +94,7 @@ func (h *history) add(e *Event) {
 		return
 	}
 	if e.Process == "" || e.N == 0 || e.Clock == "" {
-		if slices.Contains([]EventType{Claimed, AppStarting, AppStopped, AppExited, AppStartFailed, Fenced, Certified}, e.Type) {
-			h.gap(1, "events of an older version of regent, which lack the details for this check")
-		}
+		h.noteOldEvent(e)
 		return
 	}
 	if !e.ReportsDeath() {

@@ -6,23 +6,12 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/policy/node"
 )
 
 // checkOverlaps looks for two instances of one app at the same time.
 func (h *history) checkOverlaps(a *app) {
 	byEpoch := groupBy(a.instances, func(in *instance) policy.Epoch { return in.start.Epoch })
-
-	// With "takeover: overlap", the first release started an app beside its old instance on purpose.
-	beside := map[policy.Epoch]node.Name{}
-	for _, c := range a.claims {
-		if c.Op == "A7 reserve" {
-			beside[c.Epoch] = c.From
-		}
-	}
-	intended := func(x, y *instance) bool {
-		return beside[y.start.Epoch] == x.start.Node && x.start.Node != y.start.Node
-	}
+	intended := a.intendedOverlaps()
 
 	// Of the instances with lower epochs, only the most recently alive ones need checking. They are
 	// tracked per monotonic clock and by wall clock.

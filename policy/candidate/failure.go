@@ -35,9 +35,9 @@ func (s Stored) failure() (_ failure, failed bool) {
 	return failure{}, false
 }
 
-// WasRequested reports whether somebody has stopped the run. For Ctrl-C, version 0.2.0 says so only in the text.
+// WasRequested reports whether somebody has stopped the run.
 func (r Result) WasRequested() bool {
-	return r.Requested || r.Outcome == Interrupted || r.Text == "was ended by SIGINT"
+	return r.Requested || r.Outcome == Interrupted || r.saysCtrlC()
 }
 
 // takeoverMax is how long a standby may need to claim a free record.

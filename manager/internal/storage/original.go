@@ -2,7 +2,6 @@ package storage
 
 import (
 	"os"
-	"time"
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/appdata"
@@ -14,24 +13,11 @@ import (
 
 // isIn reports whether the stamp was written into this very file.
 func isIn(s appdata.File, f *os.File) bool {
+	if s.File == (appdata.FileID{}) {
+		return seemsWrittenInto(s, f)
+	}
 	id := identify(f)
-	if s.File != (appdata.FileID{}) {
-		return id.Inode == s.File.Inode && (id.Born == s.File.Born || id.Born == 0 || s.File.Born == 0)
-	}
-	// Version 0.4.0 names no file. A copy is made after the last write that it shows, or after the time in the stamp.
-	info, err := f.Stat()
-	return err == nil && id.Born <= info.ModTime().UnixNano() && policy.TimeOf(info.ModTime()).Sub(s.Time) < time.Second
-}
-
-// copyBegan returns when the stamp's file or its directory was made, whichever is later. A copy makes one of them before it
-// reads the data. The time of change would not do: a later copy sets it when it links to the old stamp.
-func (o *opened) copyBegan(stampFile *os.File) policy.Time {
-	born := identify(stampFile).Born
-	if dir, err := o.root.Open("."); err == nil {
-		born = max(born, identify(dir).Born)
-		_ = dir.Close()
-	}
-	return policy.Time(born / int64(time.Millisecond))
+	return id.Inode == s.File.Inode && (id.Born == s.File.Born || id.Born == 0 || s.File.Born == 0)
 }
 
 // lastAge changes with each stamp.

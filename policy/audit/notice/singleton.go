@@ -1,7 +1,6 @@
 package notice
 
 import (
-	"slices"
 	"time"
 
 	"github.com/regent/regent/policy"
@@ -11,7 +10,7 @@ import (
 
 // NeedsRecords reports whether IsNeedless needs the records of the singletons to judge an event.
 func NeedsRecords(e audit.Event) bool {
-	return e.Type == audit.AppExited && e.Singleton && e.End == "" || e.Type == audit.NodeDown && e.Proof == policy.ProofWarden
+	return lacksEnd(e) || e.Type == audit.NodeDown && e.Proof == policy.ProofWarden
 }
 
 // IsNeedless reports whether a receiver with the default events does without e: a success, a requested stop, or a death that
@@ -20,20 +19,12 @@ func IsNeedless(e audit.Event, singletons []candidate.Stored) (needless bool, wa
 	if !NeedsRecords(e) {
 		return e.Repeat || e.End == audit.EndDone || e.End == audit.EndRequested, 0
 	}
-	switch s := RecordOf(e, singletons); {
-	case e.Type == audit.NodeDown:
-		_, wait, lost := s.Loss()
-		return lost && wait == 0, wait
-	case s.Record != nil:
-		return s.Record.Last.Outcome == candidate.Succeeded || s.Record.Last.WasRequested(), 0
+	s := RecordOf(e, singletons)
+	if lacksEnd(e) {
+		return wasHarmless(e, s), 0
 	}
-	return slices.Contains(harmlessEnds, e.Detail), 0
-}
-
-// harmlessEnds are details of version 0.2.0, whose events don't say whether the end was expected.
-var harmlessEnds = []string{
-	"the command has ended with exit code 0", "the command has returned",
-	"the command was ended by SIGTERM", "the command has ended with exit code 143", "the command was ended by SIGINT",
+	_, wait, lost := s.Loss()
+	return lost && wait == 0, wait
 }
 
 // RecordOf returns the record that shows the end of an event's run. It is empty if another run has followed.

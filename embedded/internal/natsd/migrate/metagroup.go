@@ -60,7 +60,7 @@ func rewrite(dir, pattern string, convert func(name string, data []byte) ([]byte
 			data, err = convert(filepath.Base(path), data)
 		}
 		if err == nil {
-			err = disk.ReplaceVia(filepath.Join(dir, "converted"), path, data)
+			err = disk.Write(path, data, disk.Options{Temporary: filepath.Join(dir, "converted")})
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", path, err)

@@ -75,35 +75,17 @@ func OpenCookies(s CookieSettings) (*Cookies, error) {
 	}
 	defer c.forgetUnused()
 	given := access.Cookies{Use: c.learn(c.Cookie), Also: c.learn(c.Also)}
-	if c.memory.Use != "" && !slices.Contains(given.Accepted(), c.memory.Use) { // perhaps the first release has written the file
-		for first, present := range c.FirstFingerprints() {
-			c.memory = c.memory.Renamed(first, present)
-		}
-	}
+	c.renameFirstFingerprints(given)
 	var ok bool
 	if c.state, ok = c.memory.Resume(given); !ok {
 		return nil, fmt.Errorf("%w: this node was started with %s, but the new cookie is %s", ErrCookieDropped, given.Use, c.memory.Use)
 	}
-	if cred.HasFirstForm(c.Cookie) && c.state.Use == given.Use {
-		c.Log.Warn("the cookie has the form of the first release, so regent can't tell whether it is random", "hint", "replace it. Run: regent cookie rotate")
-	}
+	c.warnOfFirstForm(given)
 	if c.state.Also != "" {
 		c.Log.Info("two cookies are accepted", "own", c.state.Use, "also", c.state.Also)
 	}
 	c.Authority = cred.NewCurrentAuthority(c.authorityFor(c.state))
 	return c, nil
-}
-
-// FirstFingerprints maps the first release's fingerprints of the node's cookies to the present ones. It is slow.
-func (c *Cookies) FirstFingerprints() map[string]string {
-	defer debug.FreeOSMemory()
-	all := map[string]string{}
-	for _, cookie := range []cred.Cookie{c.Cookie, c.Also} {
-		if !cookie.IsZero() {
-			all[cookie.FirstFingerprint()] = cookie.Fingerprint(c.Cluster)
-		}
-	}
-	return all
 }
 
 func (c *Cookies) Current() access.Cookies {

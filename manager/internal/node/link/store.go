@@ -16,7 +16,7 @@ import (
 	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/internal/node/agent"
-	"github.com/regent/regent/manager/internal/node/firstrelease"
+	"github.com/regent/regent/manager/internal/node/migrate"
 	"github.com/regent/regent/manager/internal/node/roster"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
@@ -126,10 +126,10 @@ func (s *Store) open(ctx context.Context, deliver func(policy.View)) error {
 	s.awaitLeader(ctx)
 	b, err := kv.Open(ctx, s.NATS, opts)
 	if errors.Is(err, kv.ErrOtherCookie) {
-		b, err = firstrelease.OpenBucket(ctx, s.NATS, opts, slices.Collect(maps.Keys(s.FirstFingerprints())), s.Log)
+		b, err = migrate.OpenBucket(ctx, s.NATS, opts, slices.Collect(maps.Keys(s.FirstFingerprints())), s.Log)
 	}
 	if err == nil {
-		err = firstrelease.ConvertRecords(ctx, b, opts, s.Files)
+		err = migrate.ConvertRecords(ctx, b, opts, s.Files)
 	}
 	if err != nil {
 		return err

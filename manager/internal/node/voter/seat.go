@@ -152,9 +152,7 @@ func (s *Seat) admitDisk(own, voter, id string) error {
 
 // prepareAlone lets a single voter start even if no other voter could join it.
 func (s *Seat) prepareAlone(o *embedded.Options) {
-	if embedded.WasStandalone(o.DataDir) {
-		o.ClusterListen = ""
-		s.objection.Store(`an older regent has made its store for one voter only. See "Upgrading from the first release" in CHANGELOG.md`)
+	if s.keepStandalone(o) {
 		return
 	}
 	l, err := net.Listen("tcp", o.ClusterListen)

@@ -180,11 +180,10 @@ func (f *fetch) firstPlan(listing producer, add func(entry) error) error {
 
 // namesOfBoth changes when a file that has not changed may need another owner here, or other attributes.
 func (f *fetch) namesOfBoth(theirs int64) int64 {
-	const revision = 1 // the copies of 0.5.0 may lack a capability, or have a removed ACL
 	if f.numericIDs {
-		return revision
+		return recordRevision
 	}
-	return 2*theirs + namesSum() + revision // the 2 tells the two machines apart
+	return 2*theirs + namesSum() + recordRevision // the 2 tells the two machines apart
 }
 
 func (f *fetch) stepBySum(e entry) step {

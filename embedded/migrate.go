@@ -59,7 +59,7 @@ func (o *Options) convertFirstRelease(ctx context.Context) error {
 		if err := o.awaitOldVoters(ctx); err != nil {
 			return err
 		}
-		if err := writeDurably(converting, o.DataDir); err != nil {
+		if err := converting.write(o.DataDir); err != nil {
 			return err
 		}
 	}
@@ -72,15 +72,7 @@ func (o *Options) convertFirstRelease(ctx context.Context) error {
 		o.Logger.Warn("streams that belong to no app are now in the account of the app "+migrate.Imported, "streams", imported,
 			"hint", "to use them, run: regent cookie creds --context NAME --app "+migrate.Imported)
 	}
-	return writeDurably(o.marker(), o.DataDir)
-}
-
-// writeDurably returns when the marker would survive a power failure.
-func writeDurably(m marker, dir string) error {
-	if err := m.write(dir); err != nil {
-		return err
-	}
-	return disk.SyncDir(dir)
+	return o.marker().write(o.DataDir)
 }
 
 // awaitOldVoters waits while a voter of the first release runs. It derives other keys from the cookie, so this
@@ -101,4 +93,11 @@ func (o *Options) awaitOldVoters(ctx context.Context) error {
 		}
 		async.Sleep(ctx, 500*time.Millisecond)
 	}
+}
+
+// WasStandalone reports whether a standalone server has written the data directory. It must stay standalone.
+func WasStandalone(dir string) bool {
+	var found marker
+	_, err := disk.ReadJSON(filepath.Join(dir, markerFile), &found)
+	return err == nil && found.Mode == "standalone"
 }

@@ -67,7 +67,7 @@ func (r CopyReport) WithAside(paths []string) CopyReport {
 }
 
 // NoInstants is the Blur of a holder that takes none. It is no news for an app that fails over anyway, or waits anyway.
-const NoInstants = "the owner takes no instants. Remove copy_pause: 0s, or upgrade the owner from version 0.5.0"
+const NoInstants = "the owner takes no instants. Remove copy_pause: 0s"
 
 // KeepsOldInstant reports whether the node has refused a blurred copy of a database.
 func (r CopyReport) KeepsOldInstant() bool {

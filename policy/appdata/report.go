@@ -25,7 +25,7 @@ type Report struct {
 	Blank   int             `json:"blank,omitempty"` // counts the empty directories that the record does not know
 	Late    bool            `json:"-"`               // a start may bring those, so the node waits for no node that is down
 
-	Holder     node.Name   `json:"holder,omitempty"`     // the node with all of the data; version 0.4.0 names none
+	Holder     node.Name   `json:"holder,omitempty"`     // the node with all of the data
 	Holds      bool        `json:"holds,omitempty"`      // this node is the holder of a directory, and has not lost it
 	Incomplete bool        `json:"incomplete,omitempty"` // only with Fit: a directory may lack the holder's latest writes
 	Final      bool        `json:"final,omitempty"`      // a directory is a copy with the final stamp

@@ -69,11 +69,11 @@ func (r Record) lag(f Found) (lag time.Duration, ok bool) {
 	return time.Duration(max(last.Age-f.Stamp.Age, 0)), true
 }
 
-// These words are part of a refusal. The commands and nodes of version 0.4.0 look for them.
-const (
-	UnwritableWords = "can't write a stamp into"
-	WrongDataWords  = "The current data was last on"
-)
+// lastOn is part of each refusal that names the node with the data.
+const lastOn = "The current data was last on"
+
+// SHIM: only tests of the status use these.
+const UnwritableWords, WrongDataWords = "can't write a stamp into", lastOn
 
 // refusal returns why the app must not start on a directory, or nil.
 func (r Record) refusal(self node.Name, f Found) error {
@@ -84,17 +84,17 @@ func (r Record) refusal(self node.Name, f Found) error {
 	case f.Unreadable != "" && (known || !f.Mount):
 		return fmt.Errorf("can't read %s: %s", f.Name, f.Unreadable)
 	case f.Unwritable != "" && NeedsStamp(r, self, f):
-		return fault.Unwritable.Mark(fmt.Errorf(UnwritableWords+" %s: %s", f.Name, f.Unwritable))
+		return fault.Unwritable.Mark(fmt.Errorf("can't write a stamp into %s: %s", f.Name, f.Unwritable))
 	case r.Accepted == self:
 		return nil
 	case r.Accepted != "":
 		return fmt.Errorf("an operator has accepted the data of %s, so the next start is there", r.Accepted)
 	}
 	if flaw := r.flaw(f); known && flaw != "" {
-		return fault.WrongData.Mark(fmt.Errorf("%s %s. "+WrongDataWords+" %s", f.Name, flaw, last.Node))
+		return fault.WrongData.Mark(fmt.Errorf("%s %s. "+lastOn+" %s", f.Name, flaw, last.Node))
 	}
 	if owner := cmp.Or(last.Node, f.Stamp.Node); f.hasLostItsFiles() && (owner != self || f.Stamp.Node != self) {
-		return fault.WrongData.Mark(fmt.Errorf("%s has lost its files, and has only the stamp. "+WrongDataWords+" %s", f.Name, owner))
+		return fault.WrongData.Mark(fmt.Errorf("%s has lost its files, and has only the stamp. "+lastOn+" %s", f.Name, owner))
 	}
 	return nil
 }
@@ -134,7 +134,7 @@ func WhyNotUnnamed(r Record, self node.Name, mounts int) string {
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.Dirs)) {
 		if last := r.Dirs[name]; !last.Mount && last.Node != self && r.Accepted != self {
-			return fmt.Sprintf("the file of this node lacks the key data, so it can't check %s. %s %s", name, WrongDataWords, last.Node)
+			return fmt.Sprintf("the file of this node lacks the key data, so it can't check %s. %s %s", name, lastOn, last.Node)
 		}
 	}
 	return ""
@@ -167,7 +167,7 @@ func Begin(r Record, s Start, found []Found) (entries []Entry, _ error) {
 			return nil, err
 		}
 		if r.Accepted == "" && r.isIncomplete(s.Node, f) && r.holder(f) != s.GivenUp {
-			return nil, fault.WrongData.Mark(fmt.Errorf("%s is an incomplete copy. "+WrongDataWords+" %s", f.Name, r.holder(f)))
+			return nil, fault.WrongData.Mark(fmt.Errorf("%s is an incomplete copy. "+lastOn+" %s", f.Name, r.holder(f)))
 		}
 		number = max(number, r.Dirs[f.Name].Start+1, f.Stamp.Start+1)
 	}

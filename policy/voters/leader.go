@@ -26,7 +26,7 @@ type Leadership struct {
 }
 
 // Handovers limits how often the arbiter gives up the lead: four times in a row, and then once in handoverPause.
-// A voter of 0.1.0, or one whose file names another arbiter, hands the lead back each time.
+// A voter whose file names another arbiter hands the lead back each time.
 type Handovers struct{ paidAt machine.Instant }
 
 const handoverPause = 15 * time.Minute

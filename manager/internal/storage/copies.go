@@ -30,7 +30,7 @@ type Data struct {
 	Bandwidth  int64         // in bytes per second; 0: no limit
 	Except     appdata.Except
 	Databases  config.DatabaseCopies
-	NumericIDs bool // even if the holder does not say so, because a node of 0.5.0 never does
+	NumericIDs bool // SHIM: nothing reads it
 
 	Group     []policy.App  // the apps whose data is in one instant, in the same order for each of them. With Every, it has this one
 	PauseMax  time.Duration // for the whole group; 0: no instants

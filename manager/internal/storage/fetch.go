@@ -220,7 +220,7 @@ func (a *attempt) fetch(ctx context.Context, tried policy.Time, isLastTry bool) 
 	wanted.Except = true
 	r := dircopy.Request{
 		Except:  except,
-		Targets: targets, Covers: begin.coversOf(wanted), Last: a.source.Round.Last, NumericIDs: a.data.NumericIDs || begin.NumericIDs,
+		Targets: targets, Covers: begin.coversOf(wanted), Last: a.source.Round.Last, NumericIDs: begin.NumericIDs,
 		Progress: func(_ int64, percent int) { a.percent.Store(int64(percent)) },
 	}
 	if begin.Instants && !r.Last && !appdata.AreFinal(begin.Stamps) {

@@ -61,9 +61,6 @@ func (c *Copier) serve(ctx context.Context, conn net.Conn) error {
 	if err != nil {
 		return err
 	}
-	if !wanted.Except { // a standby of 0.5.0 gets all files, because it would remove those that the list lacks
-		data.Except = appdata.Except{}
-	}
 	var sources []dircopy.Source
 	for _, i := range wanted.Dirs {
 		if i < 0 || i >= len(places) || places[i].Info == nil {

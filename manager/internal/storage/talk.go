@@ -26,7 +26,7 @@ type request struct {
 type offer struct {
 	Stamps  []appdata.Entry `json:"stamps,omitempty"`
 	Missing []int           `json:"missing,omitempty"` // these directories don't exist
-	Covers  []dircopy.Cover `json:"covers,omitempty"`  // one for each stamp; a node of 0.5.0 sends none
+	Covers  []dircopy.Cover `json:"covers,omitempty"`  // one for each stamp
 	Refusal string          `json:"refusal,omitempty"`
 
 	NumericIDs bool `json:"numeric_ids,omitempty"` // the holder decides, because a standby may lack the app's unit
@@ -51,7 +51,7 @@ func (o offer) coversOf(c choice) (covers []dircopy.Cover) {
 type choice struct {
 	Dirs []int `json:"dirs"` // indexes into the offer, so that no standby names a path
 
-	Except bool `json:"except,omitempty"` // the standby follows the offer's patterns
+	Except bool `json:"except,omitempty"` // always true; without it, a holder of 0.6.0 ignores its patterns
 }
 
 type message interface{ request | offer | choice }

@@ -36,7 +36,7 @@ func (v *Changes) offers(ctx context.Context, r voters.Roster) (spares []node.Na
 		listed := slices.ContainsFunc(st.Specs, func(s policy.Spec) bool { return slices.Contains(s.Nodes(), n.Name) })
 		switch a, answered := answers[n.Name]; {
 		case !answered && slices.Contains(up, n.Name) && !slices.Contains(unconnected, n.Name):
-			err = fmt.Errorf("%s does not answer, or runs an older regent. Upgrade or stop that node first", n.Name)
+			err = fmt.Errorf("%s does not answer. Try again, or stop that node first", n.Name)
 		case seated && a.Objection != "":
 			err = fmt.Errorf("no voter can join %s: %s", n.Name, a.Objection)
 		case !n.Drained && (a.Spare || listed && a.Seat.Node == n.Name && a.Objection == ""):

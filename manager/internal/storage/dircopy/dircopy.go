@@ -88,7 +88,7 @@ type Target struct {
 // Request describes one copy.
 type Request struct {
 	Targets    []Target       // in the order of the sources
-	Covers     []Cover        // in the same order; a holder of 0.5.0 sends none
+	Covers     []Cover        // in the same order
 	Last       bool           // the app has ended, and waits for this copy
 	NumericIDs bool           // users and groups keep their numbers, not their names
 	Except     appdata.Except // that of the sources

@@ -17,7 +17,7 @@ const (
 	pieceMin, pieceMax = 128, 1 << 15
 )
 
-// known is the part of a question that says what the standby has of the list. A holder of 0.5.0 ignores it.
+// known is the part of a question that says what the standby has of the list.
 type known struct {
 	Piece   uint32 `json:"piece,omitempty"`
 	Digests []byte `json:"digests,omitempty"`

@@ -48,10 +48,15 @@ func newAccounts(a *cred.Authority, known func() []string, revoked []string) *ac
 // storeAll stores the tokens of the cluster's own accounts. Call it before the server starts.
 func (r *accounts) storeAll() error {
 	tokens, err := r.tokens()
-	for name, token := range tokens {
-		err = cmp.Or(err, r.Store(name, token))
+	if err != nil {
+		return err
 	}
-	return err
+	for name, token := range tokens {
+		if err := r.Store(name, token); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // loadAll makes the running server load the cluster's own accounts. Connections from clients and other
@@ -177,7 +182,10 @@ func (s *Server) updateAccounts(selected func(name string) bool) error {
 			continue
 		}
 		claims, err := jwt.DecodeAccountClaims(token)
-		if err := cmp.Or(err, s.accounts.Store(name, token)); err != nil {
+		if err != nil {
+			return err
+		}
+		if err := s.accounts.Store(name, token); err != nil {
 			return err
 		}
 		account, err := s.nats.LookupAccount(name)

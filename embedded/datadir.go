@@ -1,7 +1,6 @@
 package embedded
 
 import (
-	"cmp"
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/json"
@@ -166,7 +165,11 @@ func (s *Server) HasCopy(stream string) bool { return s.files().HasMessages(stre
 func (s *Server) RestoreMarker() (removed bool, err error) {
 	dir := s.options.DataDir
 	if _, err = os.Stat(filepath.Join(dir, markerFile)); errors.Is(err, fs.ErrNotExist) {
-		removed, err = true, cmp.Or(os.MkdirAll(dir, 0o700), s.options.marker().write(dir))
+		removed = true
+		if err := os.MkdirAll(dir, 0o700); err != nil {
+			return removed, err
+		}
+		err = s.options.marker().write(dir)
 	}
 	if path := filepath.Join(dir, diskIDFile); err == nil && s.diskSeed != nil && disk.Missing(path) {
 		err = cred.WriteSecret(path, s.diskSeed)

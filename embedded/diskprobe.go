@@ -50,5 +50,7 @@ func looksWell(dir string) bool {
 
 func (s *Server) tryWrite(name string, size int) error {
 	path := filepath.Join(s.options.DataDir, name)
-	return cmp.Or(os.WriteFile(path, make([]byte, size), 0o600), os.Remove(path))
+	unwritten := os.WriteFile(path, make([]byte, size), 0o600)
+	unremoved := os.Remove(path) // a failed write may have left a part of the file
+	return cmp.Or(unwritten, unremoved)
 }

@@ -115,7 +115,10 @@ func (o *Options) serverOptions(accounts *accounts, admit func(tls.ConnectionSta
 	_, badLeaf := leaf(o.Authority)
 	token, noToken := o.Authority.OperatorJWT()
 	operator, badToken := jwt.DecodeOperatorClaims(token)
-	if err := cmp.Or(badLeaf, noToken, badToken, accounts.storeAll()); err != nil {
+	if err := cmp.Or(badLeaf, noToken, badToken); err != nil {
+		return nil, err
+	}
+	if err := accounts.storeAll(); err != nil {
 		return nil, err
 	}
 	host, port := splitAddr(o.ClientListen)
@@ -160,7 +163,10 @@ func (o *Options) serverOptions(accounts *accounts, admit func(tls.ConnectionSta
 	host, port = splitAddr(o.ClusterListen)
 	admitRoute := func(cs tls.ConnectionState) error {
 		<-accounts.loaded
-		return cmp.Or(rejectClientCerts(cs), admit(cs))
+		if err := rejectClientCerts(cs); err != nil {
+			return err
+		}
+		return admit(cs)
 	}
 	so.Cluster = server.ClusterOpts{
 		Name:          o.Authority.Cluster(),

@@ -228,13 +228,17 @@ func (h *History) readNear(ctx context.Context, claim audit.Event, stored time.T
 	since := slices.MinFunc([]time.Time{stored, claim.Time}, time.Time.Compare).Add(-10 * time.Minute) // a claim may be stored late
 	for _, f := range []EventFilter{{App: claim.App, Since: since}, {Node: cmp.Or(claim.From, claim.Node), WithoutApp: true, Since: since}} {
 		_, first, err := h.Newest(ctx, f, claim.Seq, near)
+		if err != nil {
+			return wrap(err, "read events")
+		}
 		last, read := policy.Revision(max(first, 1)-1), 0
-		if err = cmp.Or(err, h.readAfter(ctx, &last, cmp.Or(string(f.App), string(f.Node)), f, func(e audit.Event) error {
+		err = h.readAfter(ctx, &last, cmp.Or(string(f.App), string(f.Node)), f, func(e audit.Event) error {
 			if read++; read > 2*near && e.Seq > claim.Seq {
 				return errCrowded
 			}
 			return each(e)
-		})); err != nil && !errors.Is(err, errCrowded) {
+		})
+		if err != nil && !errors.Is(err, errCrowded) {
 			return wrap(err, "read events")
 		}
 	}

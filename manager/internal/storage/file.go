@@ -208,7 +208,12 @@ func (o *opened) overwrite(s appdata.Stamp) error {
 
 // removeStamp returns when the removal is safely on the disk.
 func (o *opened) removeStamp() error {
-	return orAsOwner(o.info, func() error { return cmp.Or(o.root.Remove(o.file), syncDir(o.root)) })
+	return orAsOwner(o.info, func() error {
+		if err := o.root.Remove(o.file); err != nil {
+			return err
+		}
+		return syncDir(o.root)
+	})
 }
 
 // cause returns an error without its path, or "".

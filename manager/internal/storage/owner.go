@@ -283,13 +283,15 @@ func (o *owner) refresh(ctx context.Context, dirs []Dir, why occasion) error {
 	for _, d := range dirs {
 		if h, ok := o.held[d.Name]; ok {
 			dir := d.open(ctx, o.app)
-			unusable = cmp.Or(unusable, o.renew(ctx, dir, h, due, why))
+			err := o.renew(ctx, dir, h, due, why)
 			dir.close()
+			unusable = cmp.Or(unusable, err) // the other directories still get their stamps
 		}
 	}
 	o.unsaved = o.unsaved || due // the store may have lost the record
 	if why == ended {
-		return cmp.Or(unusable, o.troubled, o.recordEnd(ctx))
+		unrecorded := o.recordEnd(ctx) // also after a trouble
+		return cmp.Or(unusable, o.troubled, unrecorded)
 	}
 	if o.unsaved {
 		if err := o.record(ctx, why); err != nil {

@@ -125,7 +125,8 @@ func (st *Stamper) UndoFailedStart(ctx context.Context, group []policy.App) {
 		if found, ok := st.owners.Load(app); ok {
 			o := found.(*owner)
 			owners = append(owners, o)
-			changed = cmp.Or(changed, o.inTurn(ctx, o.checkUnchanged))
+			err := o.inTurn(ctx, o.checkUnchanged)
+			changed = cmp.Or(changed, err)
 		}
 	}
 	if errors.Is(changed, errRuns) {

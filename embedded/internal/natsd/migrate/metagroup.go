@@ -161,10 +161,13 @@ func (s Store) convertOperation(data []byte) ([]byte, error) {
 	if err == nil {
 		text, err = s.convertAssignment(text)
 	}
+	if err != nil {
+		return nil, err
+	}
 	out := bytes.NewBuffer([]byte{opCompressedConsumer})
 	w := s2.NewWriter(out)
 	_, _ = w.Write(text) // Close returns the error
-	err = cmp.Or(err, w.Close())
+	err = w.Close()
 	return out.Bytes(), err
 }
 
@@ -175,7 +178,9 @@ func (s Store) convertStreams(data []byte) ([]byte, error) {
 	}
 	var streams []json.RawMessage
 	text, err := s2.Decode(nil, data)
-	err = cmp.Or(err, json.Unmarshal(text, &streams))
+	if err == nil {
+		err = json.Unmarshal(text, &streams)
+	}
 	for i := 0; i < len(streams) && err == nil; i++ {
 		streams[i], err = s.convertAssignment(streams[i])
 	}

@@ -48,8 +48,14 @@ func MoveGroups(dataDir, groupsDir string) error {
 		}
 		// The old file does not name the node's process. No process has this number and this start time.
 		text = append([]byte("regent groups 2 2147483647 1\n"), lines...)
+		if err := os.MkdirAll(groupsDir, 0o700); err != nil {
+			return err
+		}
+		if err := os.WriteFile(to, text, 0o600); err != nil {
+			return err
+		}
 		// The file's time tells whether it was written before the machine's boot.
-		if err := cmp.Or(os.MkdirAll(groupsDir, 0o700), os.WriteFile(to, text, 0o600), os.Chtimes(to, time.Time{}, info.ModTime())); err != nil {
+		if err := os.Chtimes(to, time.Time{}, info.ModTime()); err != nil {
 			return err
 		}
 		if err := os.Remove(from); err != nil {

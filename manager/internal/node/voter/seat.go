@@ -3,7 +3,6 @@
 package voter
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -244,7 +243,9 @@ func (s *Seat) answer(msg *nats.Msg) {
 		a.Objection = "it has not stored the current list of voters yet. Is another change under way? Then wait for it. Otherwise try again, and check its disk"
 	default:
 		seat, err := s.Roster.Offer(q.Taken)
-		err = cmp.Or(err, s.Roster.DialVoter(q.Dial))
+		if err == nil {
+			err = s.Roster.DialVoter(q.Dial)
+		}
 		a.Seat, a.Spare = seat, err == nil && slices.Contains(s.Roster.Config.Nodes(), s.Roster.Self)
 		if err != nil {
 			a.Objection = err.Error()

@@ -1,7 +1,6 @@
 package voter
 
 import (
-	"cmp"
 	"context"
 	"log/slog"
 	"slices"
@@ -75,7 +74,10 @@ func (v *Changes) sync(ctx context.Context) error {
 	case voters.Restore:
 		v.say(slog.LevelWarn, "the list of voters in the store is damaged: this node writes its own list again")
 	}
-	return cmp.Or(v.write(ctx, next, rev), unfinished)
+	if err := v.write(ctx, next, rev); err != nil {
+		return err
+	}
+	return unfinished
 }
 
 func (v *Changes) describeSelf(r voters.Roster) voters.Own {

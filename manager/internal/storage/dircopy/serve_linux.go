@@ -2,7 +2,6 @@ package dircopy
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -176,7 +175,10 @@ func (s Source) check(t *talk, root dir, camera *Camera) error {
 			result.Moved = quote(filepath.Join(s.Path, e.path))
 			camera.noteMoved(movedFile{inodeOf{s.Path, now.inode}, e.path})
 		}
-		return cmp.Or(about(e.path, err), t.advance())
+		if err != nil {
+			return about(e.path, err)
+		}
+		return t.advance()
 	})
 	if err != nil {
 		return err

@@ -11,10 +11,11 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/status"
 )
 
-// This file reads when the logins and certificates of a node end. decide.go judges them.
+// This file reads when the logins and certificates of a node end. Package access judges them.
 
 const readEvery = 5 * time.Second
 
@@ -39,12 +40,12 @@ func (w ExpiryWatch) Run(ctx context.Context) {
 	if w.Servers == nil && w.Page == "" {
 		return
 	}
-	var ofServers []expiry
+	var ofServers []access.Expiry
 	var askedAt time.Time
 	var reconnects uint64
 	said := map[status.RemarkKind]string{}
-	say := func(kind status.RemarkKind, items []expiry, advice string) {
-		if text := expiryRemark(time.Now(), items, advice); text != said[kind] {
+	say := func(kind status.RemarkKind, items []access.Expiry, advice string) {
+		if text := access.ExpiryRemark(time.Now(), items, advice); text != said[kind] {
 			said[kind] = text
 			w.Remark(kind, text)
 		}
@@ -54,7 +55,7 @@ func (w ExpiryWatch) Run(ctx context.Context) {
 		say(status.RemarkCertificateExpires, w.files(), "Replace the file. The node needs no restart")
 		if w.Servers != nil {
 			count := w.Servers.Reconnects()
-			if askServers(time.Since(askedAt), said[status.RemarkServerCertificate] != "", count != reconnects) {
+			if access.AskServers(time.Since(askedAt), said[status.RemarkServerCertificate] != "", count != reconnects) {
 				askedAt, reconnects = time.Now(), count
 				if chains := w.Servers.Chains(ctx); len(chains) > 0 { // an expired certificate lets nobody in
 					ofServers = itemsOf(chains)
@@ -68,35 +69,35 @@ func (w ExpiryWatch) Run(ctx context.Context) {
 	}
 }
 
-func (w ExpiryWatch) logins() []expiry {
+func (w ExpiryWatch) logins() []access.Expiry {
 	grant, _, _ := cred.ReadRole(w.Login)
 	file := w.Login.Creds
 	if file == "" {
 		file = w.Login.NKey
 	}
-	return []expiry{{What: "the login in " + file, Ends: grant.Expires}}
+	return []access.Expiry{{What: "the login in " + file, Ends: grant.Expires}}
 }
 
-func (w ExpiryWatch) files() (items []expiry) {
+func (w ExpiryWatch) files() (items []access.Expiry) {
 	if chain := certificatesIn(w.Login.Cert); len(chain) > 0 {
-		items = append(items, expiry{What: "the client certificate " + w.Login.Cert, Ends: slices.MinFunc(chain, byEnd).NotAfter})
+		items = append(items, access.Expiry{What: "the client certificate " + w.Login.Cert, Ends: slices.MinFunc(chain, byEnd).NotAfter})
 	}
 	if all := certificatesIn(w.Login.CA); len(all) > 0 { // an old CA may stay beside its successor; itemsOf sees which one is in use
-		items = append(items, expiry{What: "the CA certificate " + w.Login.CA, Ends: slices.MaxFunc(all, byEnd).NotAfter})
+		items = append(items, access.Expiry{What: "the CA certificate " + w.Login.CA, Ends: slices.MaxFunc(all, byEnd).NotAfter})
 	}
 	if chain := certificatesIn(w.Page); len(chain) > 0 {
-		items = append(items, expiry{What: "the page's certificate " + w.Page, Ends: slices.MinFunc(chain, byEnd).NotAfter})
+		items = append(items, access.Expiry{What: "the page's certificate " + w.Page, Ends: slices.MinFunc(chain, byEnd).NotAfter})
 	}
 	return items
 }
 
 // itemsOf returns for each server the certificate that ends first, in the chain that lasts longest.
-func itemsOf(servers map[string][][]*x509.Certificate) (items []expiry) {
+func itemsOf(servers map[string][][]*x509.Certificate) (items []access.Expiry) {
 	for _, name := range slices.Sorted(maps.Keys(servers)) {
-		var best expiry
+		var best access.Expiry
 		for _, chain := range servers[name] {
 			first := slices.MinFunc(chain, byEnd)
-			item := expiry{What: "the certificate of NATS server " + name, Ends: first.NotAfter}
+			item := access.Expiry{What: "the certificate of NATS server " + name, Ends: first.NotAfter}
 			if first != chain[0] {
 				item.What = "the CA behind the NATS servers' certificates"
 			}

@@ -119,7 +119,7 @@ func (l *Logins) Identify(ctx context.Context, asker service.Asker, isCommand, h
 func (l *Logins) Ending(now time.Time) []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return expiringLogins(now, l.entries, l.Servers())
+	return access.ExpiringLogins(now, l.entries, l.Servers())
 }
 
 func (l *Logins) refresh(ctx context.Context) (access.Logins, error) {

@@ -101,7 +101,7 @@ func (w *Watch) moveTo(ctx context.Context, to string) {
 func (w *Watch) leave(ctx context.Context, conn *bus.Conn, bad, to string) {
 	limited, cancel := context.WithTimeout(ctx, w.Lease.TTL)
 	defer cancel()
-	for range MoveTries {
+	for range voters.MoveTries {
 		if d, ok := w.Conn.Access.InProcess.(*dialer); ok { // the connections of a former voter
 			d.wanted.Store(&to)
 		}
@@ -118,7 +118,7 @@ func (w *Watch) leave(ctx context.Context, conn *bus.Conn, bad, to string) {
 // Extras moves an extra connection that is alone on a bad server, until ctx ends. No renewal would show that fault,
 // but the node would answer no command.
 func (w *Watch) Extras(ctx context.Context) {
-	for bus.SleepToBeat(ctx, ExtraCheck) {
+	for bus.SleepToBeat(ctx, voters.ExtraCheck) {
 		for _, conn := range w.Conn.extra {
 			if bad := conn.NATS().ConnectedServerId(); w.isStranded(ctx, conn) {
 				w.Log.Warn("the NATS server for commands can't reach this node's other server: the node leaves it", "server", conn.NATS().ConnectedServerName())
@@ -132,7 +132,7 @@ func (w *Watch) isStranded(ctx context.Context, extra *bus.Conn) bool {
 	if id := extra.NATS().ConnectedServerId(); id == "" || id == w.Conn.NATS().ConnectedServerId() {
 		return false
 	}
-	for _, p := range ExtraProbes(w.Lease) {
+	for _, p := range voters.ExtraProbes(w.Lease) {
 		answers := false
 		if p.Read {
 			answers = w.answers(ctx, p)
@@ -249,9 +249,9 @@ func (w *Watch) ProbeVoters(ctx context.Context) error {
 	return nil
 }
 
-func (w *Watch) mixup(dialed embedded.Peer, reached string) Mixup {
+func (w *Watch) mixup(dialed embedded.Peer, reached string) voters.Mixup {
 	now := w.Roster.Get()
-	m := Mixup{Founded: now.Fixed()}
+	m := voters.Mixup{Founded: now.Fixed()}
 	m.Dialed, _, _ = net.SplitHostPort(dialed.ClusterAddr) // the roster has only valid addresses
 	for _, v := range w.Roster.Peers(now) {
 		if v.Name == reached {

@@ -1,12 +1,10 @@
-package keys
+package access
 
 import (
 	"fmt"
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/regent/regent/policy/access"
 )
 
 // This file decides which logins and certificates end soon, and says so.
@@ -14,17 +12,17 @@ import (
 // expiryWarning is how long before its end a login or a certificate is a trouble.
 const expiryWarning = 14 * 24 * time.Hour
 
-// expiry is a login or a certificate.
-type expiry struct {
+// Expiry is a login or a certificate.
+type Expiry struct {
 	What string // such as "the certificate FILE"
 	Ends time.Time
 }
 
 // IsDue reports whether the item has ended, or ends soon. The zero time is never.
-func (i expiry) IsDue(now time.Time) bool { return !i.Ends.IsZero() && i.Ends.Sub(now) < expiryWarning }
+func (i Expiry) IsDue(now time.Time) bool { return !i.Ends.IsZero() && i.Ends.Sub(now) < expiryWarning }
 
 // Text says when the item ends.
-func (i expiry) Text(now time.Time) string {
+func (i Expiry) Text(now time.Time) string {
 	verb := "expires"
 	if !now.Before(i.Ends) {
 		verb = "has expired"
@@ -35,10 +33,10 @@ func (i expiry) Text(now time.Time) string {
 // namedMax keeps the advice within the size of a remark.
 const namedMax = 3
 
-// expiryRemark returns the text of a status.Remark about the items that are due, or "".
-func expiryRemark(now time.Time, items []expiry, advice string) string {
+// ExpiryRemark returns the text of a status.Remark about the items that are due, or "".
+func ExpiryRemark(now time.Time, items []Expiry, advice string) string {
 	var texts []string
-	for _, i := range slices.SortedStableFunc(slices.Values(items), func(a, b expiry) int { return a.Ends.Compare(b.Ends) }) {
+	for _, i := range slices.SortedStableFunc(slices.Values(items), func(a, b Expiry) int { return a.Ends.Compare(b.Ends) }) {
 		if i.IsDue(now) && len(texts) < namedMax && !slices.Contains(texts, i.Text(now)) {
 			texts = append(texts, i.Text(now))
 		}
@@ -49,20 +47,20 @@ func expiryRemark(now time.Time, items []expiry, advice string) string {
 	return strings.Join(texts, ", and ") + ". " + advice
 }
 
-// askServers reports whether a node should fetch the certificates of its servers again. An open connection keeps showing
+// AskServers reports whether a node should fetch the certificates of its servers again. An open connection keeps showing
 // the old one. due says that one of them ends soon, so that somebody may be replacing it.
-func askServers(sinceLast time.Duration, due, reconnected bool) bool {
+func AskServers(sinceLast time.Duration, due, reconnected bool) bool {
 	return reconnected || sinceLast >= 5*time.Minute || due && sinceLast >= 15*time.Second
 }
 
-// expiringLogins returns a sentence for each name whose last valid login ends soon. A login that has ended is no longer listed.
-func expiringLogins(now time.Time, all access.Logins, servers access.Servers) (texts []string) {
-	valid := slices.DeleteFunc(slices.Clone(all), func(l access.Login) bool { return servers.Check(l, now) != nil })
+// ExpiringLogins returns a sentence for each name whose last valid login ends soon. A login that has ended is no longer listed.
+func ExpiringLogins(now time.Time, all Logins, servers Servers) (texts []string) {
+	valid := slices.DeleteFunc(slices.Clone(all), func(l Login) bool { return servers.Check(l, now) != nil })
 	for _, l := range valid {
-		outlasts := func(other access.Login) bool {
+		outlasts := func(other Login) bool {
 			return strings.EqualFold(other.Name, l.Name) && (other.Expires.IsZero() || other.Expires.After(l.Expires))
 		}
-		if item := (expiry{"the login of " + l.Name, l.Expires}); item.IsDue(now) && !slices.ContainsFunc(valid, outlasts) {
+		if item := (Expiry{"the login of " + l.Name, l.Expires}); item.IsDue(now) && !slices.ContainsFunc(valid, outlasts) {
 			texts = append(texts, item.Text(now))
 		}
 	}

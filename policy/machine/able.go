@@ -63,7 +63,7 @@ func (m *Machine) reportOf(a *app, n node.Name) (r report) {
 		}
 	} else if mb := m.memberOf[n]; mb.isUp() {
 		r = report{a.reportBy(n), mb.heartbeat.Phase, mb.heartbeat.Hidden, mb.heartbeat.Session != ""}
-		if r.Unable == status.StandingIncomplete || r.Unable == standsBack { // see tellsIncomplete and tellsStandingBack
+		if isOnlyForOlderNodes(r.Unable) {
 			r.Unable = ""
 		}
 	}

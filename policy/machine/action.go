@@ -180,7 +180,7 @@ const (
 	RefuseNoNode         RefusalKind = "unknown node"
 	RefuseNodeInUse      RefusalKind = "node in use"
 	RefuseShorter        RefusalKind = "another command lasts longer"
-	RefuseOlder          RefusalKind = "older node" // a node would ignore the command
+	RefuseOlder          RefusalKind = "older node" // SHIM
 	RefuseNoVerb         RefusalKind = "unknown verb"
 	RefuseGivenUp        RefusalKind = "given up" // not written in time, or the caller has gone
 )

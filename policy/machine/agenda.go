@@ -50,7 +50,6 @@ type basis struct {
 	identity                                                    policy.Identity
 	spec, adopted                                               policy.Revision
 	valid, mayWrite, ready, lost, setBack, cannotRead, bad, new bool
-	olderGroups                                                 bool // see hasOlderGroups
 }
 
 // touch puts the app and its group on the agenda.
@@ -92,7 +91,6 @@ func (m *Machine) decideAgenda() {
 	now := basis{
 		m.phase, m.lease.Session(), b.identity, m.spec.rev, m.spec.adopted,
 		m.lease.Valid(m.now), m.mayWriteApps(), b.ready, b.lost != "", b.maybeSetBack, m.cannotReadStore(), m.hasBadDisk(), m.spec.newer,
-		m.hasOlderGroups(),
 	}
 	if now != g.basis {
 		m.heartbeat.changed = m.heartbeat.changed || now.setBack
@@ -206,9 +204,6 @@ func (m *Machine) isSettled(a *app, held bool) bool {
 		return a.isStopped() || !m.belongsHere(a) || held && m.heldOn(a) != "" && m.heldOn(a) != m.cfg.Self
 	}
 	staysThere := !a.started || m.serviceOf(a) != nil || !a.Spec.Better(m.cfg.Self, a.rec.Owner.Node) || a.Spec.Takeover != policy.Exclusive || a.rec.Pinned && a.take == takeNone
-	if a.differs && a.Spec.Better(m.cfg.Self, a.rec.Owner.Node) { // see tellsStandingBack
-		staysThere = false
-	}
 	return !a.listed(m.cfg.Self) || m.ownerHeard(a) && (staysThere || held)
 }
 

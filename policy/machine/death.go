@@ -32,19 +32,12 @@ func (mb *member) heardSession() policy.Session {
 	return mb.heartbeat.Session
 }
 
-// reportDeath reports the death that the node's record shows, if there is one. old is the record before.
-func (m *Machine) reportDeath(mb *member, old, rec *policy.SessionRecord) {
+// reportDeath reports the death that the node's record shows, if there is one.
+func (m *Machine) reportDeath(mb *member, rec *policy.SessionRecord) {
 	if rec.State != policy.SessionExpired && rec.State != policy.SessionDead {
 		return
 	}
 	d := rec.Death
-	if d == (policy.Death{}) && old != nil && !old.State.Over() && old.Session == rec.Session {
-		// An older version has ended the session. The time is known only because this node saw the change.
-		d = policy.Death{Session: rec.Session, Process: rec.Process, By: m.cfg.Self, At: m.cfg.Wall()}
-		if rec.State == policy.SessionExpired {
-			d.Proof = policy.ProofLease
-		}
-	}
 	if d.Session == "" || d.Session == mb.reportedDead {
 		return
 	}

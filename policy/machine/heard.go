@@ -27,7 +27,6 @@ type heard struct {
 	silentSince  policy.Time // lastHeardAt by the wall clock; valid while the node is not up
 	lastFullAt   Instant     // when a heartbeat last confirmed the details
 
-	older    bool    // the node's version needs full heartbeats
 	doubted  bool    // this node wants a full heartbeat, although it has missed no edition
 	behindAt Instant // when this node noticed that it has missed an edition; 0: it has the latest one
 	askAgain Instant // no new request for a full heartbeat before this time
@@ -59,7 +58,7 @@ func (in Heard) apply(m *Machine) {
 	if mb == m.self || len(m.orderCalls) > 0 { // the callers wait for b.Seq
 		m.markDirty()
 	}
-	mb.suspected, mb.otherCookie, mb.older = mb.suspected && mb.certifiedDead(b.Session), false, b.Edition == 0
+	mb.suspected, mb.otherCookie = mb.suspected && mb.certifiedDead(b.Session), false
 	mb.lastHeardAt = m.now
 	if b.Phase == PhaseLeft {
 		mb.silentSince = m.cfg.Wall()
@@ -73,7 +72,7 @@ func (in Heard) apply(m *Machine) {
 	case mb == m.self:
 	case b.Full, mb.known && b.Changes && b.Edition == mb.heartbeat.Edition+1:
 		m.learnDetails(mb, b)
-	case mb.older || b.Phase == PhaseLeft:
+	case b.Phase == PhaseLeft:
 	case mb.known && b.Edition == mb.heartbeat.Edition:
 		mb.heartbeat.Seq, mb.lastFullAt = b.Seq, m.now
 		if mb.doubted {
@@ -276,7 +275,7 @@ func (m *Machine) switchProcess(mb *member, b Heartbeat) {
 	mb.known, mb.heartbeat, mb.askAgain, mb.behindAt = false, Heartbeat{Remarks: mb.heartbeat.Remarks, FileSystems: mb.heartbeat.FileSystems}, 0, 0 // see earlierCopy and lastRead
 	m.replaceReports(mb, nil)
 	m.touchNode(mb)
-	if b.Edition == 0 || mb == m.self { // tell the new process about this node soon
+	if mb == m.self { // tell the new process about this node soon
 		m.markChanged()
 	} else if !b.Direct {
 		m.sendFullTo(mb, false)

@@ -35,7 +35,7 @@ type Heartbeat struct {
 	N       uint64          `json:"n"` // counts the heartbeats of this process
 	Phase   NodePhase       `json:"phase"`
 	Hidden  bool            `json:"hidden,omitempty"`
-	Edition uint64          `json:"edition,omitempty"` // counts the changes of the details; 0: an older version, which sends no changes
+	Edition uint64          `json:"edition,omitempty"` // counts the changes of the details
 	Seq     policy.Revision `json:"seq,omitempty"`     // the node's mirror is complete up to this revision
 
 	Full    bool `json:"full,omitempty"`    // the heartbeat has all details
@@ -44,28 +44,24 @@ type Heartbeat struct {
 	Asks    bool `json:"asks,omitempty"`    // the sender wants a full heartbeat in return
 
 	// The details.
-	Digest     string          `json:"digest,omitempty"` // hash of what all nodes must agree on
-	Files      string          `json:"files,omitempty"`  // Digest computed from the node's own files, if that differs
-	Spec       policy.Revision `json:"spec,omitempty"`   // revision of the specification that the node uses
-	Version    string          `json:"version,omitempty"`
-	Since      policy.Time     `json:"since,omitempty"`       // when the process started; only for display
-	Apps       []AppHeartbeat  `json:"apps,omitempty"`        // sorted by name
-	Identity   policy.Identity `json:"bucket,omitempty"`      // the bucket that the node sees
-	Memory     bool            `json:"memory,omitempty"`      // the node has the identity of a bucket on disk
-	Vouches    bool            `json:"vouches,omitempty"`     // the node trusts this bucket, so others may too
-	Together   bool            `json:"together,omitempty"`    // the node knows Spec.Together; older versions don't
-	Jobs       bool            `json:"jobs,omitempty"`        // the same for Spec.Schedule
-	JobsFollow bool            `json:"jobs_follow,omitempty"` // the node counts no job as a member of a group; version 0.3.0 does
-	Orders     bool            `json:"orders,omitempty"`      // the node follows a policy.Order; older versions don't
-	Disk       policy.DiskID   `json:"disk,omitempty"`        // the node answers pulses under this ID; older versions don't
-	CopyOf     policy.DiskID   `json:"copy_of,omitempty"`     // see Config.CopyOf
-	Overdue    bool            `json:"overdue,omitempty"`     // the node has sent a pulse within the last lease
-	Answers    bool            `json:"answers,omitempty"`     // the node has answered a pulse within the last lease
-	Waiting    []string        `json:"waiting,omitempty"`     // what the node waits for; only for display
-	BadDisk    bool            `json:"bad_disk,omitempty"`    // the node can't write its state file; only for display
-	Held       []HeldMove      `json:"held,omitempty"`        // only for display
-	Config     *policy.Files   `json:"config,omitempty"`      // for display, and for missed.go
-	Heard      []Echo          `json:"heard,omitempty"`       // only while the node runs a distributed app
+	Digest   string          `json:"digest,omitempty"` // hash of what all nodes must agree on
+	Files    string          `json:"files,omitempty"`  // Digest computed from the node's own files, if that differs
+	Spec     policy.Revision `json:"spec,omitempty"`   // revision of the specification that the node uses
+	Version  string          `json:"version,omitempty"`
+	Since    policy.Time     `json:"since,omitempty"`    // when the process started; only for display
+	Apps     []AppHeartbeat  `json:"apps,omitempty"`     // sorted by name
+	Identity policy.Identity `json:"bucket,omitempty"`   // the bucket that the node sees
+	Memory   bool            `json:"memory,omitempty"`   // the node has the identity of a bucket on disk
+	Vouches  bool            `json:"vouches,omitempty"`  // the node trusts this bucket, so others may too
+	Disk     policy.DiskID   `json:"disk,omitempty"`     // the node answers pulses under this ID
+	CopyOf   policy.DiskID   `json:"copy_of,omitempty"`  // see Config.CopyOf
+	Overdue  bool            `json:"overdue,omitempty"`  // the node has sent a pulse within the last lease
+	Answers  bool            `json:"answers,omitempty"`  // the node has answered a pulse within the last lease
+	Waiting  []string        `json:"waiting,omitempty"`  // what the node waits for; only for display
+	BadDisk  bool            `json:"bad_disk,omitempty"` // the node can't write its state file; only for display
+	Held     []HeldMove      `json:"held,omitempty"`     // only for display
+	Config   *policy.Files   `json:"config,omitempty"`   // for display, and for missed.go
+	Heard    []Echo          `json:"heard,omitempty"`    // only while the node runs a distributed app
 
 	WardenFails bool           `json:"warden_fails,omitempty"` // only for display
 	Remarks     status.Remarks `json:"remarks,omitempty"`
@@ -74,6 +70,12 @@ type Heartbeat struct {
 	Rest    lease.Consent   `json:"rest,omitempty"`     // "yes" lets other nodes replace renewals by pulses
 	Short   policy.Duration `json:"short,omitempty"`    // the short lease in the node's files
 	WhyLong string          `json:"why_long,omitempty"` // why that lease does not hold; only for display
+
+	// Only nodes of 0.6.0 read these: see previous.go.
+	Together   bool `json:"together,omitempty"`
+	Jobs       bool `json:"jobs,omitempty"`
+	JobsFollow bool `json:"jobs_follow,omitempty"`
+	Orders     bool `json:"orders,omitempty"`
 }
 
 // Brief returns the heartbeat without its details.
@@ -155,8 +157,8 @@ type heartbeats struct {
 	asked  []node.Name // these nodes get a full heartbeat that asks for theirs
 }
 
-// fullEvery is how often a node sends a full heartbeat to nodes that can't ask for one: those of an older
-// version, and those with a lease whose heartbeats don't arrive here.
+// fullEvery is how often a node sends a full heartbeat to nodes that can't ask for one: those with a lease whose
+// heartbeats don't arrive here.
 const fullEvery = 2 * time.Second
 
 // A node sends a change at once, but limits the rate of such heartbeats. Each one adds time to a backlog, more in a
@@ -221,8 +223,8 @@ func (m *Machine) sendHeartbeat() {
 		b.told = details
 		b.told.Edition++
 	}
-	out, fullDue := Heartbeat{Edition: b.told.Edition}, m.now >= b.fullDue
-	if fullDue {
+	out := Heartbeat{Edition: b.told.Edition}
+	if m.now >= b.fullDue {
 		b.fullDue = m.now.Add(fullEvery)
 		for _, mb := range m.members {
 			if !mb.isUp() && mb.liveSession() != nil {
@@ -231,7 +233,7 @@ func (m *Machine) sendHeartbeat() {
 		}
 	}
 	switch {
-	case first, m.phase == PhaseLeft, (news || b.changed || fullDue) && m.anyMember(func(mb *member) bool { return mb.older && mb.isUp() }):
+	case first, m.phase == PhaseLeft:
 		out = m.fullHeartbeat(nil)
 	case news:
 		out = b.told
@@ -262,13 +264,14 @@ func (m *Machine) send(b Heartbeat, to []node.Name) {
 // details returns the details without the apps, under the number of the present edition.
 func (m *Machine) details() Heartbeat {
 	b := Heartbeat{
-		Edition: m.heartbeat.told.Edition, Together: true, Jobs: true, JobsFollow: true, Orders: true,
-		Digest: m.spec.current.Digest, Spec: m.spec.adopted, Version: m.cfg.Version, Since: policy.Time(m.cfg.Since),
+		Edition: m.heartbeat.told.Edition,
+		Digest:  m.spec.current.Digest, Spec: m.spec.adopted, Version: m.cfg.Version, Since: policy.Time(m.cfg.Since),
 		Identity: m.bucket.identity, Memory: m.disk.Remembers(), Vouches: m.mayWrite(),
 		Disk: m.cfg.Disk, CopyOf: m.cfg.CopyOf, Overdue: m.lease.Asks(m.now), Answers: m.lease.Answers(m.now),
 		Config: m.filesReport(), Waiting: m.waitingFor(), BadDisk: m.hasBadDisk(), Held: m.heldMoves(), WardenFails: m.wardenFails,
 		Remarks: m.remarks.Shown(), FileSystems: m.fileSystems, Rest: m.consentToRest(),
 	}
+	b.flagFeatures()
 	if l := m.cfg.Lease; l.Short > 0 && !m.cfg.Hidden {
 		b.Short, b.WhyLong = policy.Duration(l.Short-l.Reset), m.lease.WhyLong(m.surveyPanel())
 	}
@@ -312,12 +315,6 @@ func (m *Machine) appHeartbeat(a *app) AppHeartbeat {
 	if a.Defined && (a.started || !a.permitted || a.fitness.CleanupError() != "" || a.fitness.Failed() || a.Spec == nil) || a.listed(m.cfg.Self) || m.lacksDisk(a) {
 		ab.Unable, ab.Error = m.groupObstacle(a)
 		ab.Fault = m.faultOn(a, m.cfg.Self, ab.Unable, ab.Error)
-	}
-	if ab.Unable == "" && m.tellsIncomplete(a) {
-		ab.Unable = status.StandingIncomplete
-	}
-	if ab.Unable == "" && m.tellsStandingBack(a) {
-		ab.Unable = standsBack
 	}
 	ab.Rechecks = m.awaitsRecheck(a)
 	ab.Round, ab.LosesData = a.move.Round(), a.take == takeCommand && a.losesData

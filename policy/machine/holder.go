@@ -166,17 +166,6 @@ func (a *app) acceptsLoss() bool {
 	return a.take == takeCommand && a.losesData || a.claim != nil && a.claim.losesData
 }
 
-// wasCopiedAtRest stands in for the final stamp that version 0.4.0 lacks: this node has got the last stamp after the app's release.
-func (a *app) wasCopiedAtRest() bool {
-	return a.releasedAt > 0 && a.data.Copied > a.releasedAt && a.data.Lag == 0
-}
-
-// leavesNoFinalStamp reports whether the holder runs version 0.4.0.
-func (m *Machine) leavesNoFinalStamp(h holding) bool {
-	r := m.dataOn(h.app, h.holder)
-	return r.State == appdata.Fit && r.Holder == ""
-}
-
 // leavesByDrain reports whether only a drain would bring the app to node n. The drained node need not be the holder:
 // a job has no data of its own on its owner until it has run there.
 func (m *Machine) leavesByDrain(paused bool, h holding, n node.Name) bool {
@@ -285,11 +274,6 @@ func (m *Machine) returnsToHolder(a *app) node.Name {
 		return h.holder
 	}
 	return ""
-}
-
-// tellsIncomplete reports whether the heartbeats must call this node unable, because the holder can't work that out.
-func (m *Machine) tellsIncomplete(a *app) bool {
-	return slices.ContainsFunc(m.lackedOn(a, m.cfg.Self), m.leavesNoFinalStamp) && m.awaitsHolder(m.head(a), m.cfg.Self)
 }
 
 // anyHolder asks about the holder of each incomplete copy.

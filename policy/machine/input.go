@@ -97,7 +97,6 @@ type (
 		Reason string
 
 		NeverReady bool        // the program ran, but ended before its ready check passed
-		LastLines  string      // Deprecated: the machine ignores it, because no reason quotes an app
 		Unfit      bool        // as in Exited
 		WrongData  bool        // the node has refused to start the app on its data
 		Fault      fault.Fault // only with WrongData

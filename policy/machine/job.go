@@ -114,15 +114,10 @@ func (m *Machine) awaitsJob(a *app) bool {
 	return !slices.ContainsFunc(members, hurries) && slices.ContainsFunc(m.groupOrSelf(a), func(b *app) bool { return b.run.job.delaysMove(m) })
 }
 
-// refuseSchedule refuses a specification that turns an app in use into a job or back, or that an older node can't read.
+// refuseSchedule refuses a specification that turns an app in use into a job or back.
 func (m *Machine) refuseSchedule(s *policy.Spec) *Refusal {
 	if a := m.appOf[s.App]; a != nil && a.Spec != nil && a.schedule().IsSet() != s.Schedule.IsSet() && m.inUse(a) {
 		return m.refuseInUse(a, "can't get or lose a schedule")
-	}
-	for _, mb := range m.members {
-		if s.Schedule.IsSet() && mb.canOwn() && mb.known && !mb.heartbeat.Jobs {
-			return refuse(RefuseMismatch, "%s runs an older regent, which knows no schedules. Upgrade that node first", mb.name)
-		}
 	}
 	return nil
 }

@@ -16,21 +16,12 @@ import (
 // The job is its own head: it has its own failures, checks, permission and stop. But only the owner of the service claims it,
 // and it runs only while the whole service works. The service knows one thing of its jobs: it lets them stop first, for a
 // limited time. Each job has its own claim, so no rule in this file is needed to keep two runs apart.
-//
-// Version 0.3.0 counts a job as a full member. While such a node is up, all nodes do, so that they agree about commands.
-
-// hasOlderGroups reports whether a node is up that counts jobs as members of their groups.
-func (m *Machine) hasOlderGroups() bool {
-	return m.anyMember(func(mb *member) bool {
-		return mb.isUp() && mb.known && !mb.heartbeat.Hidden && !mb.heartbeat.JobsFollow
-	})
-}
 
 // split divides the apps that "with" joins to this app.
 func (m *Machine) split(a *app) (service, jobs []*app) {
 	all := m.joined(a)
 	n := slices.IndexFunc(all, func(b *app) bool { return b.Spec.Schedule.IsSet() })
-	if n < 0 || m.agenda.basis.olderGroups {
+	if n < 0 {
 		return all, nil
 	}
 	n = max(n, 1)
@@ -64,7 +55,7 @@ func (m *Machine) placer(a *app) *app {
 	return m.head(a)
 }
 
-// isListedAsFollower reports whether the specification puts a job after another app, whatever nodes are up.
+// isListedAsFollower reports whether the specification puts a job after another app.
 func (a *app) isListedAsFollower() bool {
 	return a.schedule().IsSet() && len(a.Spec.Together) > 0 && a.Spec.Together[0] != a.App
 }

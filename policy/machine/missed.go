@@ -12,7 +12,7 @@ import (
 
 // What does a node do that has missed a "regent apply"? It takes no app whose settings have changed, as long as a node with the new
 // settings has the app or can take it. Otherwise the old settings are better than an outage. The node itself decides, and tells
-// the result as its standing. So all nodes agree on the next owner, also those of an older version.
+// the result as its standing. So all nodes agree on the next owner.
 
 // missedApplies has the outdated keys of each node that is up. It is replaced and never changed, because a status shares it.
 type missedApplies map[node.Name][]string

@@ -173,15 +173,13 @@ func (m *Machine) refuseOrder(c *call) *Refusal {
 	}
 	switch n := node.Name(o.Name); o.Verb {
 	case policy.OrderStart:
-		return cmp.Or(m.refuseOlderNodes(), m.refuseClusterStart(c.app))
+		return m.refuseClusterStart(c.app)
 	case policy.OrderUnstop: // a start that is refused must not end the stop
 		return cmp.Or(m.undefined(c.app), m.refuseEarlyStart(c.app), m.refuseStartOnBarredNode(c.app))
-	case policy.OrderStop:
-		return m.refuseOlderNodes()
 	case policy.OrderPause:
-		return cmp.Or(m.refuseOlderNodes(), m.refuseEarlierEnd(c))
+		return m.refuseEarlierEnd(c)
 	case policy.OrderDrain:
-		return cmp.Or(m.refuseUnknownNode(n), m.refuseOlderNodes(), m.refuseEarlierEnd(c), m.refuseDrain(n, o.Force))
+		return cmp.Or(m.refuseUnknownNode(n), m.refuseEarlierEnd(c), m.refuseDrain(n, o.Force))
 	case policy.OrderUndrain:
 		return cmp.Or(m.refuseUnknownNode(n), m.refuseUndrain(c))
 	case policy.OrderResume:
@@ -199,15 +197,6 @@ func (m *Machine) refuseEarlierEnd(c *call) *Refusal {
 		return nil
 	}
 	return refuse(RefuseShorter, "%s. That still holds. This command would end it earlier, so nothing has changed", o.Sentence(nil))
-}
-
-func (m *Machine) refuseOlderNodes() *Refusal {
-	for _, mb := range m.members {
-		if mb.canOwn() && mb.known && !mb.heartbeat.Orders {
-			return refuse(RefuseOlder, "%s runs an older regent, which would ignore this command. Upgrade that node first", mb.name)
-		}
-	}
-	return nil
 }
 
 func (m *Machine) refuseUnknownNode(n node.Name) *Refusal {
@@ -393,7 +382,7 @@ func (m *Machine) giveUpOrder(c *call, why string) *Refusal {
 // nodeBehind returns a node that is up and has not read the order at this revision, or "".
 func (m *Machine) nodeBehind(rev policy.Revision) node.Name {
 	for _, mb := range m.members {
-		if mb.isUp() && mb.heartbeat.Phase == PhaseUp && (!mb.known || mb.heartbeat.Orders && mb.heartbeat.Seq < rev) {
+		if mb.isUp() && mb.heartbeat.Phase == PhaseUp && (!mb.known || mb.heartbeat.Seq < rev) {
 			return mb.name
 		}
 	}

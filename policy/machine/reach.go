@@ -9,7 +9,7 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// A node that clients can't reach counts as failing the check "eligible", which older nodes understand too. Package fitness has the rules.
+// A node that clients can't reach counts as failing the check "eligible". Package fitness has the rules.
 
 // ReachProbed says what this node now knows of the networks of an app's floating addresses.
 type ReachProbed struct {

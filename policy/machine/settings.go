@@ -5,7 +5,6 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
-	"github.com/regent/regent/policy/status"
 )
 
 // What follows if an app's settings on a standby differ from the owner's? That standby stays able, because old settings are better
@@ -53,26 +52,6 @@ func (m *Machine) preferSameSettings(a *app, all []node.Name) []node.Name {
 // withdrawsFailback reports whether this node has asked for the app by priority, and has found a difference since.
 func (m *Machine) withdrawsFailback(a *app) bool {
 	return !a.rec.Next.Command && a.take != takeCommand && a.lent == nil && m.differsOn(a, m.cfg.Self)
-}
-
-// standsBack is the Unable of a node that leaves an app to a standby with the owner's settings. It is only for version 0.5.0,
-// which does not know the flag, and would wait for that node. Later versions ignore it: see reportOf.
-const standsBack status.Standing = "other_settings"
-
-// tellsStandingBack reports whether the app is on its way to another node, or is due to go there, because this one has other settings.
-func (m *Machine) tellsStandingBack(a *app) bool {
-	a, self := m.head(a), m.cfg.Self
-	if a.Spec == nil || a.rec == nil || a.isStopped() || !a.listed(self) || !m.differsOn(a, self) || m.follows(a) {
-		return false
-	}
-	if a.take == takeCommand || a.lent != nil || m.owns(a) || m.mine(a.rec.Next) {
-		return false
-	}
-	if m.liveOwner(a) != "" {
-		return slices.ContainsFunc(m.failbackNodes(a), func(n node.Name) bool { return a.Spec.Better(self, n) })
-	}
-	next := m.chosen(a, nil)
-	return next != "" && !m.differsOn(a, next)
 }
 
 // staysForSettings reports whether only other settings keep a better node from taking the app back.

@@ -285,8 +285,6 @@ func (m *Machine) addData(a *app, s *status.App) {
 		c.Copy = m.dataOn(a, c.Node).Copy
 	}
 	s.CopyRound = m.keepingOf(a).roundFor(a)
-	s.LastStamped = a.steering.Highest
-	s.FailedHere = len(a.steering.Failed) > 0
 	if slices.Contains([]status.Cause{status.CauseNobody, status.CauseTimeout, status.CauseInfinite}, s.Cause) && m.onlyCopiesCouldRun(a) {
 		m.showAwaitedHolder(a, s)
 	}

@@ -266,19 +266,13 @@ func (a *app) blame(reason string) string {
 	return strings.TrimSuffix(string(a.App)+": "+reason, ": ")
 }
 
-// refuseRegroup refuses a specification that changes the group of an app in use, or that has a group
-// which an older node would ignore.
+// refuseRegroup refuses a specification that changes the group of an app in use.
 func (m *Machine) refuseRegroup(s *policy.Spec, all []policy.Spec) *Refusal {
 	changes := func(a *app) bool { // jobs may come and go
-		return m.agenda.basis.olderGroups || !slices.Equal(applying.Service(m.spec.current.Effective(), a.App), applying.Service(all, a.App))
+		return !slices.Equal(applying.Service(m.spec.current.Effective(), a.App), applying.Service(all, a.App))
 	}
 	if a := m.appOf[s.App]; a != nil && a.Spec != nil && !slices.Equal(a.Spec.Together, s.Together) && changes(a) && m.inUse(a) {
 		return m.refuseInUse(a, "can't change its group (with)")
-	}
-	for _, mb := range m.members {
-		if len(s.Together) > 0 && mb.canOwn() && mb.known && !mb.heartbeat.Together {
-			return refuse(RefuseMismatch, "%s runs an older regent, which can't keep apps together. Upgrade that node first", mb.name)
-		}
 	}
 	return nil
 }

@@ -173,9 +173,8 @@ func (n *testNode) boot() {
 	for _, o := range c.nodes {
 		cfg.FirstBoot = append(cfg.FirstBoot, o.name)
 	}
-	if cfg.Voters = cfg.FirstBoot[:c.voters]; !n.old {
-		cfg.Disk = policy.DiskID(fmt.Sprint("disk-", n.name.Base(), "-", n.disks))
-	}
+	cfg.Voters = cfg.FirstBoot[:c.voters]
+	cfg.Disk = policy.DiskID(fmt.Sprint("disk-", n.name.Base(), "-", n.disks))
 	if n.sync != nil {
 		cfg.Sync = *n.sync
 	}

@@ -10,7 +10,6 @@ import (
 	"github.com/regent/regent/policy/appdata"
 	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/machine"
-	"github.com/regent/regent/policy/status"
 )
 
 // What the nodes find while n1 has the data.
@@ -137,30 +136,6 @@ func TestOnlyStopCopyDrainStartLeavesAHolderOf040(t *testing.T) {
 		c.order("n2", undrain("n1"), "ok")
 		c.run(time.Second)
 		c.wantInTrace(want + " START myapp normal from= epoch=2")
-	})
-}
-
-// Otherwise that version would stop the app for a standby that does not start it.
-func TestAStandbyTellsAHolderOf040ThatItIsUnable(t *testing.T) {
-	withAndWithout(t, "version 0.4.0", func(t *testing.T, old bool) {
-		c, told := heldByN1(t), false
-		c.drops = func(_, _ *testNode, message machine.Input) bool {
-			heard, _ := message.(machine.Heard)
-			for _, a := range heard.Heartbeat.Apps {
-				told = told || a.Unable == status.StandingIncomplete
-			}
-			return false
-		}
-		if old {
-			c.node("n1").findsData(ownDataIn040)
-		}
-		c.run(5 * time.Second)
-		if told != old {
-			t.Errorf("the standbys call themselves unable: %t", told)
-		}
-		c.node("n1").kill()
-		c.run(5 * time.Second)
-		c.wantOn("n2")
 	})
 }
 

@@ -165,27 +165,6 @@ func TestAfterHoldsTheRunsOfAJob(t *testing.T) {
 	}
 }
 
-func TestJobIsAMemberBesideAnOlderNode(t *testing.T) {
-	g := bootGroup(t, func(c *cluster, job *machine.AppConfig) {
-		job.Spec.Schedule = policy.Schedule{Cron: "@daily"}
-		c.drops = func(from, to *testNode, message machine.Input) bool {
-			heard, ok := message.(machine.Heard)
-			if ok = ok && from.name == "n3@h" && from != to && to.m != nil; ok {
-				heard.Heartbeat.JobsFollow = false
-				to.later(heard)
-			}
-			return ok
-		}
-	})
-	g.wantSteps(groupOnN1)
-	g.order("n1", everywhere(machine.VerbStop, "myapp"), "ok")
-	g.wantSteps("-myapp@n1 -vip@n1")
-	g.node("n3").kill()
-	g.run(10 * time.Second)
-	g.order("n1", everywhere(machine.VerbStart, "vip"), "ok")
-	g.wantSteps(groupOnN1)
-}
-
 func TestJobIsKilledAloneInAPauseOfTheNetwork(t *testing.T) {
 	g := bootGroup(t, func(c *cluster, job *machine.AppConfig) {
 		job.Spec.Schedule, c.apps[1].Freeze.Limit = policy.Schedule{Cron: "@daily"}, time.Minute

@@ -196,22 +196,6 @@ func TestLostDataWaitsForUnheardPulses(t *testing.T) {
 	}
 }
 
-func TestNoWitnessesBesideAnOlderNode(t *testing.T) {
-	c := runningOnN1(t, 3, func(c *cluster) { c.node("n3").old = true })
-	witnesses := func() string { return c.records[policy.NodeKey("n1@h")].Node.Witnesses }
-	if witnesses() != "" {
-		t.Errorf("witnesses beside an older node: %s", witnesses())
-	}
-	c.stall(3 * time.Second)
-	c.wantTraced("this node had no witnesses")
-	c.thaw(time.Second)
-	c.node("n3").old = false
-	c.node("n3").reboot()
-	if want := "disk-n1-0 disk-n2-0 disk-n3-0"; witnesses() != want {
-		t.Errorf("witnesses after the upgrade: %q, want %q", witnesses(), want)
-	}
-}
-
 // The store loses the claim of n1, which lives on pulses. The earlier owner returns, and hears only the witness.
 func TestLostClaimWaitsForUnheardPulses(t *testing.T) {
 	scope.Slow(t)

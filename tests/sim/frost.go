@@ -3,7 +3,6 @@ package sim
 import (
 	"time"
 
-	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 )
 
@@ -35,14 +34,6 @@ func (k *Knobs) freezeMax() (longest time.Duration) {
 		longest = max(longest, app.Freeze)
 	}
 	return longest
-}
-
-// freezeOf returns the setting of an app on a node. The older version kills all apps.
-func (a *simNode) freezeOf(k *AppKnobs) policy.Freeze {
-	if a.old {
-		return policy.Freeze{}
-	}
-	return policy.Freeze{Limit: k.Freeze}
 }
 
 func (w *World) freezeApp(a *simNode, id machine.InstanceID) {

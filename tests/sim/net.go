@@ -23,11 +23,6 @@ func (w *World) sendHeartbeat(a *simNode, act machine.SendHeartbeat) {
 	if w.heartbeatForm == heartbeatsMerged && !b.Full {
 		b = a.merged(b)
 	}
-	if a.old && b.Direct {
-		return
-	} else if a.old {
-		b = withoutEditions(b)
-	}
 	var ev machine.Input = machine.Heard{Heartbeat: b}
 	for _, to := range w.all {
 		if to == a || to.pid == 0 || act.To != nil && !slices.Contains(act.To, to.name) || a.cut[to.index] || w.net.happens(w.round.heartbeatLoss) {

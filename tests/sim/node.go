@@ -181,7 +181,7 @@ func (w *World) appConfigs(a *simNode, files *policy.SpecRecord) []machine.AppCo
 			CrashLoopGiven: k.CrashLoopGiven,
 			StartLimit:     k.startLimit(),
 			After:          w.Knobs.after(i),
-			Freeze:         a.freezeOf(k),
+			Freeze:         policy.Freeze{Limit: k.Freeze},
 		})
 	}
 	if w.Knobs.Local {

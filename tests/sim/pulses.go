@@ -10,11 +10,8 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// diskID returns the node's name as a witness. The older version is none.
+// diskID returns the node's name as a witness.
 func (a *simNode) diskID() policy.DiskID {
-	if a.old {
-		return ""
-	}
 	return policy.DiskID(fmt.Sprintf("disk%d.%d", a.index+1, a.disks))
 }
 
@@ -24,7 +21,7 @@ func (w *World) sendPulse(a *simNode, act machine.SendPulse) {
 		w.check.Pulsed(a.pid, act.Pulse)
 	}
 	for _, to := range w.all {
-		if to.pid == 0 || to.old || !slices.Contains(act.To, to.name) || a.cut[to.index] || w.pulses.happens(w.round.heartbeatLoss/2) {
+		if to.pid == 0 || !slices.Contains(act.To, to.name) || a.cut[to.index] || w.pulses.happens(w.round.heartbeatLoss/2) {
 			continue
 		}
 		for again := true; again; again = w.pulses.happens(w.round.heartbeatTwice) {

@@ -17,9 +17,9 @@ import (
 //	S2  at rest, a standby with the same settings replaces a lost owner
 //	S3  at rest, no move stops an app whose data has got a typo that fails the check "eligible"
 
-// compareSettings runs for as long as the node process. An older version compares nothing.
+// compareSettings runs for as long as the node process.
 func (w *World) compareSettings(a *simNode) {
-	if a.differs = nil; !w.Knobs.Settings || a.old {
+	if a.differs = nil; !w.Knobs.Settings {
 		return
 	}
 	a.differs = map[policy.App]bool{}

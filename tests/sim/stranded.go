@@ -20,9 +20,9 @@ type stateLook struct {
 	hasState bool
 }
 
-// lookForState runs for as long as an instance. An older version does not look.
+// lookForState runs for as long as an instance.
 func (w *World) lookForState(r *run) {
-	if !w.Knobs.Stranded || r.local() || r.node.old || w.Knobs.isJob(r.app) {
+	if !w.Knobs.Stranded || r.local() || w.Knobs.isJob(r.app) {
 		return
 	}
 	w.after(w.stranded.scale(100*time.Millisecond, 30*time.Second), func() {
@@ -35,7 +35,7 @@ func (w *World) lookForState(r *run) {
 
 // findState is also called between the end of an instance and its report.
 func (w *World) findState(r *run) {
-	if !w.Knobs.Stranded || r.local() || r.node.old || w.Knobs.isJob(r.app) || !w.round.faults || !r.up {
+	if !w.Knobs.Stranded || r.local() || w.Knobs.isJob(r.app) || !w.round.faults || !r.up {
 		return
 	}
 	found := machine.StateFound{App: r.app}

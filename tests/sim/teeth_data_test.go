@@ -42,7 +42,9 @@ var dataTeeth = []tooth{
 	holderTooth("its last start is forgotten", "TestAnOutdatedFinalStampStaysOutdatedWhenTheHolderLeaves", "m.lastDataOn(b,", "m.dataOn(b,"),
 	holderTooth("a crash counts as a lost machine", "TestAnAppWaitsForItsHolderAfterAProofOfDeath", "return appdata.Crashed", "return appdata.Lost"),
 	holderTooth("the app waits for a lost machine", "TestALostHolderIsReplacedAsFastAsWithoutData", "return appdata.Lost", "return appdata.Crashed"),
-	holderTooth("a copy from before the stop replaces version 0.4.0", "TestOnlyStopCopyDrainStartLeavesAHolderOf040", " && a.data.Copied > a.releasedAt", ""),
+	{name: "data: holder: a copy from before the stop replaces version 0.4.0", by: "TestOnlyStopCopyDrainStartLeavesAHolderOf040", pkg: "tests/machinetest", edits: []edit{
+		{inMachine + "migrate.go", " && a.data.Copied > a.releasedAt", ""},
+	}},
 	dataTooth("a copy from before the last owner passes", "rule.go", "case !s.SameOwner(last.Stamp) && !r.isAncestor(f):", "case false:"),
 	dataTooth("a copy may lag for ever", "rule.go", "case lag > f.MaxLag:", "case false:"),
 	dataTooth("foreign data passes", "rule.go", "case s.ID != last.ID:", "case false:"),

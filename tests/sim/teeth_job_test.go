@@ -27,16 +27,13 @@ var jobTeeth = []tooth{
 	jobTooth("10: an interrupted run is tried again", "retry.go", "result.Outcome != Failed", "result.Outcome == Succeeded"),
 	jobTooth("10: the tries are not counted", "retry.go", "return Start{t.record.Run, t.tries.begun}", "t.tries.begun = 1\n\t\treturn Start{t.record.Run, 2}"),
 	{name: "schedule follows: a job is a member of its group", by: "TestJobsFollow", pkg: "tests/sim", edits: []edit{
-		{inMachine + "jobfollows.go", "n < 0 || m.agenda.basis.olderGroups", "true"},
+		{inMachine + "jobfollows.go", "if n < 0 {", "if true {"},
 	}},
 	{name: "schedule follows: a job starts before its service is up", by: "TestJobsFollow", pkg: "tests/sim", edits: []edit{
 		{inMachine + "together.go", "firstWhere(m.reliesOn(a),", "firstWhere(m.group(a),"},
 	}},
 	{name: "schedule follows: the service stops before its job", by: "TestAppWaitsOnlyALimitedTimeForItsJob", pkg: "tests/machinetest", edits: []edit{
 		{inMachine + "together.go", " && !m.awaitsJobStops(a)", ""},
-	}},
-	{name: "schedule follows: a node ignores the rule of 0.3.0 beside it", by: "TestJobIsAMemberBesideAnOlderNode", pkg: "tests/machinetest", edits: []edit{
-		{inMachine + "jobfollows.go", "n < 0 || m.agenda.basis.olderGroups", "n < 0"},
 	}},
 	{name: "schedule follows: its start waits for a full disk for ever", by: "TestStartOfAJobIsAnsweredAfterABootWithAFullDisk", pkg: "tests/machinetest", edits: []edit{
 		{inMachine + "startstop.go", "!c.AtBoot && m.hasBadDisk()", "false"},

@@ -1,6 +1,6 @@
 package sim
 
-const fileSettings, fileRecheck = inMachine + "settings.go", inMachine + "recheck.go"
+const fileRecheck = inMachine + "recheck.go"
 
 // settingsTeeth break the rules for settings that differ, and for a typo in the data.
 var settingsTeeth = []tooth{
@@ -12,9 +12,6 @@ var settingsTeeth = []tooth{
 	}},
 	{name: "settings: a move trusts a check from before its copy", by: "S3", settings: true, edits: []edit{
 		{fileCopies, "isDone := !k.awaitsRecheckOn(n)", "isDone := true"},
-	}},
-	{name: "settings: an older node waits for a node that stands back", pkg: "tests/machinetest", by: "TestAnOlderNodeDoesNotWaitForAStandbyWithOtherSettings", edits: []edit{
-		{fileSettings, `return next != "" && !m.differsOn(a, next)`, `return next == "-"`},
 	}},
 	{name: "settings: any newer copy outranks them", pkg: "tests/machinetest", by: "TestOnlyAMuchNewerCopyOutranksTheSameSettings", edits: []edit{
 		{fileCopies, "r.Version.Age -= r.Copy.Handicap()", ""},

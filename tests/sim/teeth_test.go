@@ -386,8 +386,8 @@ var teeth = []tooth{
 		{fileStore, "if r.last() != w.Expect {", "if n := w.Record.Node; r.last() != w.Expect && (n == nil || n.State != policy.SessionExpired) {"},
 	}},
 	{name: "only the writer reports a death", by: `deaths: there is no node_down`, edits: []edit{
-		{inMachine + "member.go", "\tm.reportDeath(mb, old.Node, c.Node)\n", ""},
-		{inMachine + "session.go", "\tcase OpClose:\n", "\tcase OpExpire, OpCertify:\n\t\tm.reportDeath(m.member(value.Node.Node), nil, value.Node)\n\tcase OpClose:\n"},
+		{inMachine + "member.go", "\tm.reportDeath(mb, c.Node)\n", ""},
+		{inMachine + "session.go", "\tcase OpClose:\n", "\tcase OpExpire, OpCertify:\n\t\tm.reportDeath(m.member(value.Node.Node), value.Node)\n\tcase OpClose:\n"},
 	}},
 	{name: "a refused expiry has happened", by: `A1/A3|I[148]|S1|history: after_end: .*\(node_down\)`, edits: []edit{
 		{inMachine + "record.go", "\tcase policy.OutcomeRefused:\n", "\tcase policy.OutcomeRefused:\n\t\tif r.op == OpExpire {\n\t\t\tm.forget(r)\n\t\t\tm.accepted(r, r.write.Expect+1)\n\t\t\treturn\n\t\t}\n"},

@@ -5,7 +5,6 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
-	"github.com/regent/regent/policy/status"
 )
 
 // In some simulations the cluster is in an upgrade or a downgrade. Each time a node starts, it may run
@@ -14,9 +13,6 @@ import (
 
 // newer marks a record that an older node must leave alone.
 const newer policy.Extra = `{"v":2}`
-
-// standsBack is an obstacle only for the older version.
-const standsBack status.Standing = "other_settings"
 
 // written returns a write as the node's version sends it.
 func (w *World) written(a *simNode, write policy.Write) policy.Write {
@@ -39,11 +35,6 @@ func (a *simNode) reads(c policy.Record) policy.Record {
 // understood returns an event with its records as the node's version reads them.
 func (a *simNode) understood(ev machine.Input) machine.Input {
 	switch e := ev.(type) {
-	case machine.Heard:
-		if e.Heartbeat.Direct {
-			return machine.Tick{}
-		}
-		return machine.Heard{Heartbeat: withoutEditions(e.Heartbeat)}
 	case machine.ReadDone:
 		e.Record = a.reads(e.Record)
 		return e
@@ -55,20 +46,4 @@ func (a *simNode) understood(ev machine.Input) machine.Input {
 		return e
 	}
 	return ev
-}
-
-// withoutEditions returns a heartbeat as the older version sends and reads it. That version knows only full and brief ones.
-func withoutEditions(b machine.Heartbeat) machine.Heartbeat {
-	if b.Edition = 0; b.Full {
-		b.Apps = slices.Clone(b.Apps)
-		for i := range b.Apps {
-			b.Apps[i].Frozen, b.Apps[i].Survival, b.Apps[i].Rehearses = false, status.Survival{}, false
-			b.Apps[i].Differs, b.Apps[i].Rechecks = false, false
-			if b.Apps[i].Unable == standsBack {
-				b.Apps[i].Unable = "unknown"
-			}
-		}
-		return b
-	}
-	return machine.Heartbeat{Node: b.Node, Process: b.Process, Session: b.Session, N: b.N, Phase: b.Phase, Hidden: b.Hidden}
 }

@@ -29,7 +29,7 @@ type reach struct {
 // A link that is down shows at once, but silence has already lasted for a while.
 const leaveSilentAfter, leaveDownAfter = 1500 * time.Millisecond, 2500 * time.Millisecond
 
-// Peer is what another living node says about the app's addresses. The Reach of an older version is zero.
+// Peer is what another living node says about the app's addresses.
 type Peer struct {
 	policy.Reach
 	Listed, Owner bool

@@ -39,7 +39,6 @@ type State struct {
 
 	stallEndedAt  clock.Instant
 	restlessUntil clock.Instant // see AwaitCalm
-	allNew        bool          // see Surroundings
 	headStart     headStart
 }
 

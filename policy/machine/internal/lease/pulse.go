@@ -28,7 +28,6 @@ type Panel struct {
 	Ready     []Witness // the other members that could answer now
 	HasSelf   bool
 	AreVoters bool
-	OlderNode bool // some node knows no witnesses, and would wait for Lease.Grace in each failover
 
 	Own     policy.DiskID // of this node; empty: it has no witnesses
 	Long    []node.Name   // the other members that are known to have no short lease
@@ -37,7 +36,7 @@ type Panel struct {
 
 // usable returns an empty panel if the session must do without pulses.
 func (p Panel) usable(t policy.Lease) Panel {
-	if p.Own == "" || t.Grace == 0 || t.TTL+t.Grace > policy.TTLMax || p.OlderNode {
+	if p.Own == "" || t.Grace == 0 || t.TTL+t.Grace > policy.TTLMax {
 		return Panel{}
 	}
 	return p

@@ -57,7 +57,7 @@ const (
 	noVoter    obstacle = "only voters can have a short lease, because other nodes need seconds to leave a lost server"
 	newVoter   obstacle = "a new voter uses the server of another voter until you restart it"
 	oneServer  obstacle = "a short lease needs three NATS servers that hold the records, and a way to two of them without a leaf node"
-	olderNodes obstacle = "other nodes run an older version, or their files set no short lease"
+	othersLong obstacle = "the files of other nodes set no short lease"
 )
 
 func (p Panel) obstacle() obstacle {
@@ -76,8 +76,8 @@ func (p Panel) obstacle() obstacle {
 		return oneServer
 	case p.Size < 3:
 		return fewNodes
-	case p.OlderNode || others-len(p.Long) < 2:
-		return olderNodes
+	case others-len(p.Long) < 2:
+		return othersLong
 	}
 	return ""
 }
@@ -112,7 +112,7 @@ func (l *State) WhyLong(p Panel) string {
 	switch why := p.obstacle(); {
 	case l.terms.Short == 0 || l.session.short.latest != nil:
 		return ""
-	case why == olderNodes && len(p.Long) > 0:
+	case why == othersLong && len(p.Long) > 0:
 		return fmt.Sprintf("%s (%s)", why, status.Join(p.Long, ", "))
 	case why != "" || !p.hasPair():
 		return cmp.Or(string(why), "a short lease needs two other nodes as witnesses, and too few are up")

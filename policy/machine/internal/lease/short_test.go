@@ -31,7 +31,7 @@ func TestOnlyAnAcknowledgedWriteEndsTheShortLease(t *testing.T) {
 		if acknowledged {
 			acknowledge(7)
 		}
-		l.Pulse(later, Surroundings{Panel: two, AllNew: true})
+		l.Pulse(later, Surroundings{Panel: two})
 		if got, want := l.Deadline(), from.add(short.ShortFence()); got != want {
 			t.Errorf("acknowledged: %v: deadline %v, want %v", acknowledged, got, want)
 		}

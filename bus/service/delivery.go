@@ -5,7 +5,6 @@ package service
 
 import (
 	"bytes"
-	"cmp"
 	"compress/gzip"
 	"context"
 	"crypto/sha256"
@@ -77,8 +76,11 @@ func unpack(packed []byte, head any) (file []byte, _ error) {
 		return nil, err
 	}
 	all, err := io.ReadAll(io.LimitReader(r, unzippedMax))
+	if err != nil {
+		return nil, err
+	}
 	line, file, _ := bytes.Cut(all, []byte("\n"))
-	return file, cmp.Or(err, json.Unmarshal(line, head))
+	return file, json.Unmarshal(line, head)
 }
 
 func checkFile(r Request) error {

@@ -8,7 +8,6 @@
 package service
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -105,11 +104,14 @@ func Start(opts Options) (_ *Service, err error) {
 	err = s.subscribe(opts.Cluster.Ping(opts.Node), s.receiveKeepalive)
 	ofLogins := access.Holder.Verbs()
 	for _, subject := range s.subjects(ofLogins) {
-		err = cmp.Or(err, s.subscribe(subject+".*", func(m *nats.Msg) {
+		if err != nil {
+			break
+		}
+		err = s.subscribe(subject+".*", func(m *nats.Msg) {
 			if verb := s.verbOf(m.Subject); slices.Contains(ofLogins, verb) {
 				s.receiveFromLogin(verb, m)
 			}
-		}))
+		})
 	}
 	if err != nil {
 		return nil, errors.Join(err, s.Stop())

@@ -43,7 +43,8 @@ func (c *client) runBatch(ctx context.Context, plan rollout.Plan, b batch) []err
 	printWhile := func(may func(i int) bool) {
 		for ; printed < n && may(printed); printed++ {
 			if lines[printed] != "" {
-				errs[printed] = cmp.Or(errs[printed], printf(c.command, "%s\n", lines[printed]))
+				printErr := printf(c.command, "%s\n", lines[printed])
+				errs[printed] = cmp.Or(errs[printed], printErr)
 			}
 		}
 	}

@@ -151,7 +151,8 @@ func (c *client) restore(ctx context.Context, entries []kv.Entry, dryRun bool) e
 			return err
 		}
 		for _, r := range restored {
-			err = cmp.Or(err, printf(c.command, "%-24s  %s\n", oneLine(r.Key), oneLine(r.What)))
+			printErr := printf(c.command, "%-24s  %s\n", oneLine(r.Key), oneLine(r.What))
+			err = cmp.Or(err, printErr) // the warnings may still reach the user
 			if r.Warning != "" {
 				warnf(c.command, "%s", oneLine(r.Warning))
 			}

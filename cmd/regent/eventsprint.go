@@ -18,7 +18,8 @@ func printEvents(out io.Writer, events []audit.Event, asJSON bool) (failure erro
 	for _, e := range events {
 		earlier := lines.Len()
 		if asJSON {
-			failure = cmp.Or(failure, printJSON(&lines, e))
+			err := printJSON(&lines, e)
+			failure = cmp.Or(failure, err)
 		} else {
 			lines.WriteString(eventLine(e) + "\n")
 		}

@@ -224,7 +224,10 @@ func (s cookieSource) authorities(cluster string) (a, next *cred.Authority, err 
 // forNode sets the cookies of a node, and hides them from child processes. alsoFile names a second cookie
 // to accept; if it is "", the .next file is used, if present.
 func (s cookieSource) forNode(o *manager.Options, alsoFile string) error {
-	return cmp.Or(s.readForNode(o, alsoFile), os.Unsetenv("REGENT_COOKIE"), os.Unsetenv("REGENT_COOKIE_FILE"))
+	if err := s.readForNode(o, alsoFile); err != nil {
+		return err
+	}
+	return errors.Join(os.Unsetenv("REGENT_COOKIE"), os.Unsetenv("REGENT_COOKIE_FILE"))
 }
 
 func (s cookieSource) readForNode(o *manager.Options, alsoFile string) (err error) {

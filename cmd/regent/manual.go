@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"cmp"
 	"compress/gzip"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -37,11 +38,19 @@ func newShare() *cobra.Command {
 		Short:  "Write the files for /usr/share",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			files, err := sharedFiles(cmd.Root())
+			if err != nil {
+				return err
+			}
 			for name, content := range files {
 				path := filepath.Join(args[0], name)
-				err = cmp.Or(err, os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, content, 0o644))
+				if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+					return err
+				}
+				if err := os.WriteFile(path, content, 0o644); err != nil {
+					return err
+				}
 			}
-			return err
+			return nil
 		},
 	}
 }
@@ -49,7 +58,7 @@ func newShare() *cobra.Command {
 // sharedFiles returns the files by their paths below /usr/share.
 func sharedFiles(root *cobra.Command) (map[string][]byte, error) {
 	var bash, zsh, fish bytes.Buffer
-	err := cmp.Or(root.GenBashCompletionV2(&bash, true), root.GenZshCompletion(&zsh), root.GenFishCompletion(&fish, true))
+	err := errors.Join(root.GenBashCompletionV2(&bash, true), root.GenZshCompletion(&zsh), root.GenFishCompletion(&fish, true))
 	files := map[string][]byte{
 		"bash-completion/completions/regent":    bash.Bytes(),
 		"zsh/site-functions/_regent":            zsh.Bytes(),

@@ -45,7 +45,10 @@ func loadContext(name string) (s natscontext.Settings, path string, err error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return s, "", fmt.Errorf("%w: there is no %s", errNoContext, path)
 	}
-	if err := cmp.Or(err, json.Unmarshal(text, &s)); err != nil {
+	if err == nil {
+		err = json.Unmarshal(text, &s)
+	}
+	if err != nil {
 		return s, "", fmt.Errorf("%s: %w", path, err)
 	}
 	s.Creds = os.ExpandEnv(s.Creds)
@@ -109,7 +112,10 @@ func newContext(name string) (path, dir string, err error) {
 
 func writeContext(path string, s natscontext.Settings) error {
 	text, err := json.MarshalIndent(s, "", "  ")
-	if err := cmp.Or(err, os.MkdirAll(filepath.Dir(path), 0o700)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err
 	}
 	return cred.WriteSecret(path, append(text, '\n'))

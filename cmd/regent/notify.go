@@ -73,7 +73,13 @@ With --events, you get every event of the types that you name.`,
 
 func (f *notifyFlags) execute(cmd *cobra.Command, command []string) (err error) {
 	stderr := outliveOutput(cmd)
-	if err := cmp.Or(f.chooseReceiver(command), f.chooseEvents(), checkFlag("--app", f.Filter.App, policy.ParseApp)); err != nil {
+	if err := f.chooseReceiver(command); err != nil {
+		return err
+	}
+	if err := f.chooseEvents(); err != nil {
+		return err
+	}
+	if err := checkFlag("--app", f.Filter.App, policy.ParseApp); err != nil {
 		return err
 	}
 	if f.Host, _ = os.Hostname(); f.test {

@@ -4,9 +4,9 @@ package support
 import (
 	"archive/tar"
 	"bytes"
-	"cmp"
 	"compress/gzip"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -97,7 +97,7 @@ func (a *Archive) Pack(cluster string, now time.Time) ([]byte, error) {
 			return nil, err
 		}
 	}
-	err := cmp.Or(w.Close(), zip.Close())
+	err := errors.Join(w.Close(), zip.Close())
 	return packed.Bytes(), err
 }
 

@@ -22,7 +22,6 @@ import (
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
-	"github.com/regent/regent/policy/trouble/fault"
 )
 
 // ConfigReply says which nodes use the new specification, and what has changed.
@@ -43,7 +42,7 @@ type ReloadReply struct {
 	Cookie string          `json:"cookie"` // fingerprint of the cookie that is the key of the hashes
 	Hashes config.Settings `json:"hashes"` // of the settings that the node used when the request came
 
-	Files *config.Survey `json:"files,omitempty"` // only with a new plan; an older node leaves it out
+	Files *config.Survey `json:"files,omitempty"` // only with a new plan
 
 	// Boot says what would keep the node from booting with its files. Only Details has the real causes. nil: no boot was tried.
 	Boot   *applying.Trial `json:"boot,omitempty"`
@@ -190,9 +189,6 @@ func decodeReply(msg *nats.Msg, reply any) error {
 		e := &Error{Code: CodeInternal, Description: msg.Header.Get(micro.ErrorHeader)}
 		_ = json.Unmarshal(msg.Data, e) // if there is no body, keep the description from the header
 		e.Description = headerText(e.Description)
-		if e.Kind == "" && (e.Code == CodeRefused || e.Code == CodeUnknown) {
-			e.Kind = machine.RefusalKind(fault.KindOfRefusal(e.Description))
-		}
 		return e
 	}
 	if reply == nil {

@@ -508,21 +508,6 @@ func TestLargeRepliesAreCompressedOnRequest(t *testing.T) {
 	}
 }
 
-// An older node leaves the reason field out of its error replies. The client must still recognize the
-// errors.
-func TestClientRecognizesRefusalsOfOlderNodes(t *testing.T) {
-	for body, want := range map[string]error{
-		`{"schema":1,"code":409,"error":"already started: x"}`:        machine.RefuseAlreadyStarted,
-		`{"schema":1,"code":404,"error":"not loaded: unknown app x"}`: machine.RefuseNotLoaded,
-		`{"code":409,"error":"not started: x","reason":"stopped"}`:    machine.RefuseStopped,
-	} {
-		err := decodeReply(&nats.Msg{Header: nats.Header{micro.ErrorCodeHeader: {"409"}}, Data: []byte(body)}, nil)
-		if !errors.Is(err, want) || errors.Is(err, machine.RefuseNotStarted) {
-			t.Errorf("%s: %#v", body, err)
-		}
-	}
-}
-
 func TestServiceVersionIsAlwaysSemantic(t *testing.T) {
 	s := startServer(t)
 	for in, want := range map[string]string{

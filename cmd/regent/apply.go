@@ -85,7 +85,8 @@ of an app need a restart of the nodes. Exit code 2: a file has an error.`,
 				err = f.run(forRequests, f.apply)
 			}
 			if wantsJSON(cmd) {
-				err = cmp.Or(err, printJSON(out, f.result))
+				printErr := printJSON(out, f.result) // also after a failure
+				return cmp.Or(err, printErr)
 			}
 			return err
 		},
@@ -129,7 +130,10 @@ func (f *applyFlags) apply(ctx context.Context, c *client) error {
 		}
 	}
 	f.result.Changed = true
-	return cmp.Or(f.finish(ctx, c, doc, plan, reloads), unfinished(plan))
+	if err := f.finish(ctx, c, doc, plan, reloads); err != nil {
+		return err
+	}
+	return unfinished(plan)
 }
 
 // statusWithQuorum waits only with --timeout, as in a script that has just started the nodes.
@@ -160,7 +164,8 @@ func (f *applyFlags) endsEarly(plan rollout.Plan, installs bool) (done bool, _ e
 		return true, failure("apply", "nothing was changed: the files of %s are outdated", status.Join(plan.Behind, ", ")).
 			withHint("copy the new file there, and run the command again. With remote_apply, only run: regent apply FILE")
 	case !f.result.Differed:
-		return true, cmp.Or(unfinished(plan), printf(f.command, "There is nothing to apply.\n"))
+		printErr := printf(f.command, "There is nothing to apply.\n")
+		return true, cmp.Or(unfinished(plan), printErr)
 	}
 	return false, nil
 }
@@ -243,11 +248,7 @@ func (f *applyFlags) refusalOf(refusals []rollout.Refusal) error {
 
 func checkComparable(reloads []nodePlan) error {
 	for _, p := range reloads {
-		switch {
-		case p.Plan != "" && p.Files == nil:
-			return failure("apply", "nothing was changed: %s runs an older regent, which can't compare its files", p.node).
-				withHint("upgrade that node. Until then, use regent config apply FILE, regent reload --all and regent start APP")
-		case p.Cookie != reloads[0].Cookie:
+		if p.Cookie != reloads[0].Cookie {
 			return failure("apply", "nothing was changed: %s and %s use different cookies, so their files can't be compared", reloads[0].node, p.node).
 				withHint("to finish the change of the cookie, run: regent cookie rotate")
 		}

@@ -29,8 +29,6 @@ func untried(checks []checkedNode) [][]string {
 	for i, n := range checks {
 		if n.Boot != nil {
 			causes[i] = n.Boot.Causes(true, coming)
-		} else if keys := applying.UntriedByOlder(n.Changes); len(keys) > 0 {
-			causes[i] = []string{"an older regent can't try a change of " + strings.Join(keys, ", ")}
 		}
 	}
 	return causes
@@ -138,18 +136,7 @@ func (k *courier) warnings(checks []checkedNode) (lines []string) {
 		}
 		lines = append(lines, text)
 	}
-	if slices.ContainsFunc(checks, func(n checkedNode) bool { return n.Boot == nil }) { // an older node does not look at its jobs
-		lines = append(lines, slices.DeleteFunc(k.localJobWarnings(), func(text string) bool { return nodesWith[text] != nil })...)
-	}
 	return lines
-}
-
-func (k *courier) localJobWarnings() (lines []string) {
-	c, err := config.Load(func(string) ([]byte, error) { return k.file, nil }, k.name)
-	if err != nil { // the file may need the other files of the nodes
-		return nil
-	}
-	return describeWarnings(jobWarnings(k.name, c, time.Now()))
 }
 
 func describeWarnings(warnings []config.Diagnostic) (lines []string) {

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy/applying"
-	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/tests/kit/scope"
 )
 
@@ -99,22 +98,6 @@ func TestApplyPrintsWarningsOnceAndALineForEachStep(t *testing.T) {
 			s.t.Errorf("the warning is not there once:\n%s", out)
 		}
 	})
-}
-
-func TestOlderNodeNeedsTheFlagOnlyForKeysThatItCanNotTry(t *testing.T) {
-	older := func(key string, effect config.Effect) []checkedNode {
-		return []checkedNode{{name: "n1@h", Answer: applying.Answer{Changes: []config.Change{{Key: key, Effect: effect}}}}}
-	}
-	for _, key := range []string{"hosts", "apps.web.command"} {
-		if err := refuseUntried(older(key, config.Changed)); err != nil {
-			t.Errorf("%s: %v", key, err)
-		}
-	}
-	for _, key := range []string{"hosts", "nats", "watchdog", "sync"} {
-		if refuseUntried(older(key, config.NotApplied)) == nil {
-			t.Errorf("%s needs no flag", key)
-		}
-	}
 }
 
 func TestRefusedEditInPlaceNamesTheWayBack(t *testing.T) {

@@ -4,12 +4,10 @@ package main
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -231,17 +229,11 @@ func (k *courier) refusals(checks []checkedNode) error {
 // eachIsUnknown is what version 0.6.0 says about "nodes: each".
 const eachIsUnknown = `expected a list of nodes, found the string "each"`
 
-// unknownToOlder matches what version 0.5.0 says about a host's name in the place of a node, the value auto, and disposable in a unit.
-var unknownToOlder = regexp.MustCompile(`no host part|names no node on the host|found the string "auto"|is no Compose project`)
-
 // hintForErrors tells a mistake in the file from a spelling that only the node doesn't know yet.
 func (k *courier) hintForErrors(messages []string) string {
 	_, err := config.Load(func(string) ([]byte, error) { return k.file, nil }, k.name)
 	if err == nil && strings.Contains(strings.Join(messages, "\n"), eachIsUnknown) {
 		return "an older regent does not know nodes: each. Upgrade all nodes first"
-	}
-	if err == nil && slices.ContainsFunc(messages, unknownToOlder.MatchString) {
-		return "an older regent can't read this file. Upgrade first, or write whole names such as regent@a, and remove each key with the value auto, and disposable from units and commands"
 	}
 	return "fix the file, and run the command again"
 }
@@ -258,7 +250,7 @@ var errHeld = errors.New("another regent apply has taken the node over")
 // send does one step at a node, with a new ticket. A refusal is an error.
 func (k *courier) send(ctx context.Context, n node.Name, r applying.Request) (a applying.Answer, err error) {
 	for _, cookie := range k.cookies {
-		greeting, cancel := context.WithTimeoutCause(ctx, reachMax, service.ErrNoNode) // an older node may ignore the verb
+		greeting, cancel := context.WithTimeoutCause(ctx, reachMax, service.ErrNoNode) // the node may be frozen
 		a, err = k.svc.Deliver(greeting, n, cookie, applying.Request{Step: applying.Greet})
 		if cancel(); err == nil {
 			r.Ticket, r.Command = a.Ticket, k.id
@@ -271,7 +263,7 @@ func (k *courier) send(ctx context.Context, n node.Name, r applying.Request) (a 
 	what := "apply on " + string(n)
 	switch {
 	case errors.Is(err, service.ErrNoNode):
-		return a, failure(what, "the node does not answer, or runs an older regent that accepts no file").withHint("to see the nodes and their versions, run: regent nodes")
+		return a, failure(what, "the node does not answer").withHint("to see the nodes, run: regent nodes")
 	case service.Code(err) == service.CodeForbidden:
 		return a, &ExitError{Code: exitRefused, What: what, Err: err, Hint: "use the cluster's cookie. To compare two machines, run on both: regent cookie show"}
 	case service.Code(err) == service.CodeTooLarge:
@@ -380,5 +372,8 @@ func (f *applyFlags) applyInstalled(ctx context.Context, c *client, shown rollou
 		f.result.Effects = append([]string{}, plan.Effects...)
 	}
 	f.result.Changed = f.result.Changed || !plan.Empty()
-	return cmp.Or(f.finish(ctx, c, doc, plan, reloads), unfinished(plan))
+	if err := f.finish(ctx, c, doc, plan, reloads); err != nil {
+		return err
+	}
+	return unfinished(plan)
 }

@@ -323,50 +323,11 @@ func TestCommandsReachTheirNode(t *testing.T) {
 	}
 }
 
-// An older node calls the start in the whole cluster a bad request. The command then asks all of the app's
-// nodes that are up. It is not an error if the app is already started on one of them.
-func TestStartAsksEveryNodeOfAnOlderCluster(t *testing.T) {
-	scope.Slow(t)
-	if ownprocess.Done(t) {
-		return
-	}
-	c := startCluster(t, "node1@lxw", "node2@lxw")
-	var asked atomic.Int32
-	c.answer = func(n node.Name, _ string, _ policy.App) error {
-		if asked.Add(1) == 1 {
-			return service.Errorf(service.CodeBadRequest, `unknown field "cluster"`)
-		} else if n == "node1@lxw" {
-			return refuse(machine.RefuseAlreadyStarted)
-		}
-		return nil
-	}
-	code, out, errOut := c.regent(t, "start", "myapp")
-	if code != 0 || !strings.HasPrefix(out, "myapp runs on node1@lxw") || !strings.Contains(errOut, "lasts only until they restart") || asked.Load() != 3 {
-		t.Errorf("exit %d, %q, %q after %d requests", code, out, errOut, asked.Load())
-	}
-	code, _, errOut = c.regent(t, "start", "nope", "--all")
+func TestStartOfAnUnknownAppSaysHowToListTheApps(t *testing.T) {
+	c := startCluster(t, "node1@lxw")
+	code, _, errOut := c.regent(t, "start", "nope", "--all")
 	if code != 1 || errOut != "regent: there is no app \"nope\" (not loaded)\nhint: "+hintNotLoaded+"\n" {
 		t.Errorf("exit %d, %q", code, errOut)
-	}
-}
-
-// With an older node in the cluster, "stop" stops the app on its owner first, and then on the standbys.
-func TestStopAsksEveryNodeOfAnOlderCluster(t *testing.T) {
-	c := startCluster(t, "node1@lxw", "node2@lxw")
-	var asked atomic.Int32
-	c.answer = func(node.Name, string, policy.App) error {
-		if asked.Add(1) == 1 {
-			return refuse(machine.RefuseOlder)
-		}
-		return nil
-	}
-	code, out, errOut := c.regent(t, "stop", "myapp")
-	if code != 0 || out != "myapp is stopped\n" || !strings.Contains(errOut, "lasts only until they restart") {
-		t.Errorf("exit %d, %q, %q", code, out, errOut)
-	}
-	want := []string{`node1@lxw stop {"app":"myapp","all":true}`, `node2@lxw stop {"app":"myapp","all":true}`}
-	if !reflect.DeepEqual(c.told[1:], want) {
-		t.Errorf("told %q, want %q in this order", c.told, want)
 	}
 }
 

@@ -64,8 +64,7 @@ Stop an app before you remove it or its nodes. This command never changes the vo
 // applyConfig sends the specification to node n. If n is empty, it takes the first node that answers.
 func (c *client) applyConfig(ctx context.Context, doc *status.Document, n node.Name, cfg *config.Config) (err error) {
 	request := service.Request{Verb: service.VerbConfig, Apps: cfg.Specs}
-	// An older node, which names no voters in its status, needs the default voters too.
-	if doc.Quorum.Mode == status.Embedded && (len(cfg.Servers) > 0 || len(doc.Quorum.Voters) == 0) {
+	if doc.Quorum.Mode == status.Embedded && len(cfg.Servers) > 0 {
 		if request.Voters, err = cfg.Voters(""); err != nil {
 			return err
 		}

@@ -31,19 +31,13 @@ Without the key user, a command runs as the node's user, normally root: db
 }
 
 func TestApplyBlamesAnOlderNodeOnlyForACorrectFile(t *testing.T) {
-	const (
-		noHost    = `f.yaml:1:11: invalid node name "a": no host part, expected name@host`
-		noProject = "f.yaml:1:8: a has the key disposable, but it is no Compose project"
-	)
+	const noEach = "f.yaml:1:33: " + eachIsUnknown
 	for _, c := range []struct {
 		file, refusal string
 		older         bool
 	}{
-		{"servers: [a, b, c]", noHost, true},
-		{"servers: [a, a]", noHost, false},
-		{"apps: {a: {unit: a.service, disposable: /srv/a}}", noProject, true},
-		{"apps: {a: {command: [a], disposable: /srv/a}}", noProject, true},
-		{"apps: {a: {command: [a], disposable: srv}}", noProject, false},
+		{"apps: {a: {command: [a], nodes: each}}", noEach, true},
+		{"apps: {a: {command: [a], nodes: each, disposable: srv}}", noEach, false},
 	} {
 		k := courier{name: "f.yaml", file: []byte(c.file)}
 		if hint := k.hintForErrors([]string{c.refusal}); strings.Contains(hint, "older regent") != c.older {

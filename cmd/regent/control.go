@@ -236,3 +236,12 @@ func (c *client) resetAll(ctx context.Context, doc *status.Document, a *status.A
 	}
 	return err
 }
+
+// nodesToStart returns the nodes of an app's list that are up. A local app has no list, and starts on
+// all nodes that are not hidden.
+func nodesToStart(doc *status.Document, a *status.App) []node.Name {
+	listed := slices.Concat(a.Nodes...)
+	return doc.NodesWhere(func(n status.Node) bool {
+		return n.State == status.NodeUp && (slices.Contains(listed, n.Name) || a.Local() && !n.Hidden)
+	})
+}

@@ -198,7 +198,7 @@ func (r *logReader) fetch(ctx context.Context, l *nodeLog) {
 	case l.err == nil:
 		l.query = &policy.LogQuery{From: l.page.Next, Since: request.Since}
 	case errors.Is(l.err, service.ErrNoNode):
-		l.page = policy.LogPage{Warning: "lines are missing: the node is down, or its version keeps no logs"}
+		l.page = policy.LogPage{Warning: "lines are missing: the node is down"}
 	case errors.Is(l.err, service.ErrUnanswered):
 		l.page = policy.LogPage{Warning: "lines are missing: the node does not answer"}
 	default:

@@ -21,34 +21,16 @@ import (
 
 const loseDataAtStart = "go on even if an app then fails over to an incomplete copy, after its usual wait"
 
-// nodeForOrder returns the node that gets an order. That node checks whether a resume or an undrain would lose data, and
-// version 0.5.0 does not. So during an upgrade, these orders go to a node with the version of this command.
-func nodeForOrder(doc *status.Document, verb, version string) node.Name {
-	usual := explain.NodeForOrders(doc)
-	if verb != service.VerbResume && verb != service.VerbUndrain || doc.FindNode(usual).Version == version {
-		return usual
-	}
-	for _, n := range doc.Nodes {
-		if n.Version == version && n.State == status.NodeUp && !n.Hidden {
-			return n.Name
-		}
-	}
-	return usual
-}
-
 // order gives an order to a node that is up. It returns the status afterwards, or nil if no node answers.
 func (c *client) order(ctx context.Context, doc *status.Document, r service.Request) (*status.Document, error) {
-	n := nodeForOrder(doc, r.Verb, thisVersion().Version)
+	n := explain.NodeForOrders(doc)
 	r.User = userName()
-	if err := r.CheckOrder(); err != nil { // a node's refusal would look like that of an older node
+	if err := r.CheckOrder(); err != nil {
 		return nil, usage(r.Verb, "%w", err)
 	}
 	err := c.ask(ctx, n, r, nil)
 	if e, ok := errors.AsType[*ExitError](err); ok {
 		e.What = r.Verb // the node that took the order does not matter
-		if errors.Is(err, service.ErrNoNode) && doc.FindNode(n).Version != thisVersion().Version {
-			e.Hint = "the node may run an older regent, which does not know this command. To see the versions, run: regent nodes"
-		}
 	}
 	if err != nil {
 		return nil, err

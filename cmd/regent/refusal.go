@@ -14,8 +14,8 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// explainRefusal turns a refusal of node n into a sentence, and returns other errors unchanged. Nodes must
-// send "KIND: DETAIL", because older clients recognize a refusal by the start of its text.
+// explainRefusal turns a refusal of node n into a sentence, and returns other errors unchanged. Nodes send
+// "KIND: DETAIL".
 func (c *client) explainRefusal(ctx context.Context, n node.Name, app policy.App, err error) error {
 	e, ok := errors.AsType[*service.Error](err)
 	if !ok {
@@ -28,7 +28,7 @@ func (c *client) explainRefusal(ctx context.Context, n node.Name, app policy.App
 	case machine.RefuseRemoved, machine.RefuseUndefined, machine.RefuseMismatch:
 		first, _, _ := strings.Cut(text, ". ")
 		text = fmt.Sprintf("%s (%s)%s", first, e.Kind, text[len(first):])
-	case machine.RefuseNotRunning, machine.RefuseBlocked, machine.RefuseNowhere, machine.RefuseUnfit, machine.RefuseLosesData, machine.RefuseNodeInUse, machine.RefuseOlder, machine.RefuseShorter: // the detail is a whole sentence
+	case machine.RefuseNotRunning, machine.RefuseBlocked, machine.RefuseNowhere, machine.RefuseUnfit, machine.RefuseLosesData, machine.RefuseNodeInUse, machine.RefuseShorter: // the detail is a whole sentence
 	case machine.RefuseStopped:
 		if text != string(app) {
 			return err

@@ -120,9 +120,7 @@ func (f *rehearseFlags) rehearse(ctx context.Context, c *client) error {
 func (f *rehearseFlags) askOwner(ctx context.Context, c *client, owner node.Name, step rehearsal.Step, on node.Name) (report rehearsal.Report, _ error) {
 	r := service.Request{Verb: service.VerbTakeover, App: f.app, Rehearse: &rehearsal.Request{Step: step, On: on, Drained: f.drained}}
 	err := c.svc.Do(ctx, owner, r, &report)
-	if service.Code(err) == service.CodeBadRequest {
-		return report, failure("rehearse", "%s owns %s, and runs an older regent", owner, f.app).withHint("upgrade that node first")
-	} else if err == nil && len(report.Rows) == 0 {
+	if err == nil && len(report.Rows) == 0 {
 		err = errors.New("the answer names no standby")
 	}
 	return report, requestError(owner, "rehearse", err)

@@ -92,13 +92,6 @@ func (p nodePlan) stoppedUnits() []config.RunningUnit {
 
 func (p nodePlan) survey() *config.Survey { return cmp.Or(p.Files, &config.Survey{}) }
 
-// mayStopUnit reports whether an older node, which does not name its running units, may take one.
-func (p nodePlan) mayStopUnit() bool {
-	return p.Files == nil && slices.ContainsFunc(p.Changes, func(c config.Change) bool {
-		return c.Effect == config.Added && c.Detail == "" || c.Effect.Applies() && strings.HasSuffix(c.Key, ".unit")
-	})
-}
-
 func (p nodePlan) stopsUnit() bool { return len(p.stoppedUnits()) > 0 }
 
 func (p nodePlan) changes(app policy.App) bool {
@@ -126,14 +119,18 @@ func (f *reloadFlags) reload(ctx context.Context, c *client) error {
 		return err
 	}
 	effects, moves := sideEffects(doc, plans)
-	if err := cmp.Or(refuseFailedSettings(doc, plans), printf(f.command, "%s", effects)); err != nil {
+	if err := printf(f.command, "%s", effects); err != nil {
+		return err
+	}
+	if err := refuseFailedSettings(doc, plans); err != nil {
 		return err
 	}
 	plans = slices.DeleteFunc(plans, func(p nodePlan) bool {
 		return !p.has(config.Added, config.Removed, config.Changed, config.Restarts) && !p.stopsUnit()
 	})
 	if f.dryRun {
-		return cmp.Or(printf(f.command, "This is a dry run: nothing was changed.\n"), unusable)
+		printErr := printf(f.command, "This is a dry run: nothing was changed.\n")
+		return cmp.Or(printErr, unusable)
 	}
 	question := ""
 	if slices.ContainsFunc(plans, nodePlan.stopsUnit) {
@@ -146,7 +143,10 @@ func (f *reloadFlags) reload(ctx context.Context, c *client) error {
 			return err
 		}
 	}
-	return cmp.Or(c.applyReloads(ctx, plans), unusable)
+	if err := c.applyReloads(ctx, plans); err != nil {
+		return err
+	}
+	return unusable
 }
 
 // refuseFailedSettings keeps a repeated reload from breaking an app on one node after the other.
@@ -240,7 +240,7 @@ func showReloads(cmd *cobra.Command, plans []nodePlan, textOf func(nodePlan) str
 		what := title(cmd) + " on " + string(p.node)
 		switch e, _ := errors.AsType[*ExitError](p.err); {
 		case e != nil && errors.Is(e, service.ErrNoNode):
-			errs = append(errs, e.withHint("the node is down, or runs an older regent that can't reload. Nothing was changed. See: regent nodes"))
+			errs = append(errs, e.withHint("the node is down. Nothing was changed. See: regent nodes"))
 		case p.err != nil:
 			errs = append(errs, p.err)
 		case len(p.Errors) > 0 && p.detailed:
@@ -296,9 +296,6 @@ func (p nodePlan) text() string {
 		if strings.HasSuffix(u.Unit, ".compose") {
 			lines = append(lines, "its containers will be replaced: they keep their volumes, and other files remain only in the images regent-saved")
 		}
-	}
-	if p.mayStopUnit() {
-		lines = append(lines, "If a new app is a unit that runs there, the unit will stop. That node's regent is too old to tell")
 	}
 	if units := p.survey().Unreleased; len(units) > 0 {
 		lines = append(lines, config.UnreleasedText(units...))

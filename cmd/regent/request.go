@@ -45,9 +45,6 @@ func (f *requestFlags) send(r service.Request, doneText string) error {
 			c.warnIfUnlisted(ctx, f.node, r.App)
 		case service.VerbTakeover:
 			doc, _ = c.remote().FirstStatus(ctx, []node.Name{f.node}, service.AskMax)
-			if err := refuseForOlderNode(doc.FindApp(r.App), f.node); err != nil {
-				return err
-			}
 			c.warnIfUnlike(c.withFreshGroup(ctx, doc, r.App), r.App, f.node)
 			lag = lagText(doc.FindApp(r.App), f.node)
 		}

@@ -77,11 +77,8 @@ func (c *client) startInCluster(ctx context.Context, doc *status.Document, a *st
 }
 
 func (c *client) startAndDescribe(ctx context.Context, doc *status.Document, a *status.App, r service.Request) (line string, _ error) {
-	after, older, err := c.orderInCluster(ctx, doc, r)
-	if older {
-		err = c.startOnEach(ctx, nodesToStart(doc, a), r)
-		after, _ = c.status(ctx)
-	}
+	r.Cluster = true
+	after, err := c.order(ctx, doc, r)
 	if err != nil {
 		return "", err
 	}
@@ -105,10 +102,8 @@ func startedText(doc *status.Document, app *status.App) string {
 }
 
 func (c *client) stopInCluster(ctx context.Context, doc *status.Document, a *status.App, r service.Request) error {
-	switch _, older, err := c.orderInCluster(ctx, doc, r); {
-	case older:
-		return c.stopOnEach(ctx, doc, a)
-	case err != nil:
+	r.Cluster = true
+	if _, err := c.order(ctx, doc, r); err != nil {
 		return err
 	}
 	for _, n := range doc.Nodes {

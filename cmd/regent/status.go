@@ -302,7 +302,7 @@ func appTable(d *status.Document, colours palette) string {
 	var tones []explain.Tone
 	var notes strings.Builder
 	var what string
-	if slices.ContainsFunc(d.Apps, func(a status.App) bool { return a.What != nil }) { // an older node does not tell
+	if slices.ContainsFunc(d.Apps, func(a status.App) bool { return a.What != nil }) {
 		what = " WHAT"
 	}
 	for _, a := range d.Apps {

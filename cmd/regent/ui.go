@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"html"
 	"net"
@@ -142,10 +143,7 @@ func (f *uiFlags) linkToNode(ctx context.Context, c *client) error {
 	defer cancel()
 	token, hash := web.NewToken()
 	var reply service.PageReply
-	switch err := c.svc.Call(ctx, f.on, service.Request{Verb: service.VerbStatus, Page: hash}, &reply); {
-	case service.Code(err) == service.CodeBadRequest:
-		return failure("ui", "%s runs an older regent, which has no page", f.on).withHint("run: regent ui")
-	case err != nil:
+	if err := c.svc.Call(ctx, f.on, service.Request{Verb: service.VerbStatus, Page: hash}, &reply); err != nil {
 		return requestError(f.on, "ui", err)
 	}
 	link := web.Link(oneLine(reply.URL), token)
@@ -178,7 +176,8 @@ func (f *uiFlags) openBrowser(ctx context.Context, link string, keep time.Durati
 	}
 	defer func() { _ = os.Remove(file.Name()) }()
 	_, err = fmt.Fprintf(file, `<!doctype html><meta http-equiv="refresh" content="0;url=%s">`, html.EscapeString(link))
-	if browser := exec.Command(opener, file.Name()); cmp.Or(err, file.Close()) == nil && browser.Start() == nil {
+	err = errors.Join(err, file.Close())
+	if browser := exec.Command(opener, file.Name()); err == nil && browser.Start() == nil {
 		go func() { _ = browser.Wait() }()
 		bus.Sleep(ctx, keep)
 	}

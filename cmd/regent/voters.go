@@ -82,13 +82,7 @@ func (c *client) findVoter(ctx context.Context) (node.Name, status.Quorum, error
 	case slices.Contains(doc.Quorum.Up, doc.Node):
 		return doc.Node, doc.Quorum, nil
 	}
-	n := cmp.Or(cmp.Or(doc.Quorum.Up...), node.Name(c.nc.ConnectedServerName()))
-	// An older voter does not listen for these requests, so it would seem to be down. Its status names no voters.
-	if own, _ := c.remote().FirstStatus(ctx, []node.Name{n}, service.AskMax); own != nil && own.Node == n && len(own.Quorum.Voters) == 0 {
-		return "", doc.Quorum, failure(title(c.command), "%s runs an older regent, which does not know this command", n).
-			withHint("upgrade all nodes first. To see their versions, run: regent status")
-	}
-	return n, doc.Quorum, nil
+	return cmp.Or(cmp.Or(doc.Quorum.Up...), node.Name(c.nc.ConnectedServerName())), doc.Quorum, nil
 }
 
 // voterReport asks until a voter answers. During a change, a voter may stop its server at any time.

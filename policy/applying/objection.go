@@ -140,14 +140,3 @@ func CheckMember(t *Trial, self node.Name, isVoter bool, used, next *config.Conf
 		t.Doubt("the file no longer names %s, which still runs. First drain and stop that node", self)
 	}
 }
-
-// UntriedByOlder returns the changed keys that can stop a boot, and that a node of version 0.4.0 accepts without a trial.
-func UntriedByOlder(changes []config.Change) (keys []string) {
-	for _, c := range changes {
-		needsBoot := c.Effect == config.NotApplied && slices.Contains([]string{"nats", "hosts", "addresses", "watchdog"}, c.Key)
-		if needsBoot || c.Key == "sync" {
-			keys = append(keys, c.Key)
-		}
-	}
-	return keys
-}

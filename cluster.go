@@ -25,6 +25,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/manager/unstable"
 	"github.com/regent/regent/policy/applying/program"
 )
 
@@ -174,16 +175,17 @@ func (c *Cluster) newNode() (*running, error) {
 	if err != nil {
 		return nil, fmt.Errorf("regent: %w", err)
 	}
-	config, err := manager.ParseConfig(program.Config(peers, timing, c.functions))
+	config, err := unstable.ParseConfig(program.Config(peers, timing, c.functions))
 	if err != nil {
 		return nil, fmt.Errorf("regent: %w", err)
 	}
-	if _, noHome := manager.DefaultDataDir(peers.Self.Node); noHome != nil && c.Dir == "" {
+	if _, noHome := unstable.DefaultDataDir(peers.Self.Node); noHome != nil && c.Dir == "" {
 		return nil, errors.New("regent: Dir is empty, and this user has no home directory. Set Dir")
 	}
 	o := manager.Options{
 		Name: string(peers.Self.Node), Config: config, Cookie: cookie, DataDir: c.Dir, Logger: c.Logger,
-		Apps: c.apps, Grace: timing.Grace, FollowDeployments: true, Warden: manager.WardenOff,
+		Apps: c.apps, Grace: timing.Grace, FollowDeployments: true,
+		Settings: unstable.Settings{Warden: unstable.WardenOff},
 	}
 	for _, fn := range c.functions {
 		o.Start = append(o.Start, manager.StartRequest{App: manager.App(fn.Name)})
@@ -217,7 +219,7 @@ func (c *Cluster) Owner(name string) string {
 	if r == nil {
 		return ""
 	}
-	apps := r.node.View().Apps
+	apps := r.node.Unstable().View().Apps
 	for i := range apps {
 		if a := &apps[i]; string(a.Name) == name && (a.State == manager.AppRunning || a.State == manager.AppStarting) {
 			return r.peers.EntryOf(a.Node)

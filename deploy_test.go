@@ -10,6 +10,7 @@ import (
 	"github.com/regent/regent"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/explain"
+	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/tests/kit/wait"
 )
 
@@ -63,7 +64,7 @@ func (d *deployment) awaitWell(want string) {
 		}
 		doc, err := node.Status(d.t.Context())
 		var apps []string
-		for _, s := range node.View().Specs {
+		for _, s := range node.Unstable().View().Specs {
 			if a := doc.FindApp(s.App); a != nil && s.App != "watch" {
 				apps = append(apps, strings.TrimSpace(fmt.Sprintf("%s %s %s", s.App, a.State, s.Schedule.Cron)))
 			}
@@ -123,7 +124,7 @@ func TestADeploymentKeepsAnOperatorsStop(t *testing.T) {
 	d := newDeployment(t, v1)
 	d.awaitWell(runsV1)
 	for _, name := range []manager.App{"old", "report"} {
-		if err := d.node.Load().StopInCluster(t.Context(), name); err != nil {
+		if err := d.node.Load().Unstable().Call(t.Context(), machine.Command{Verb: machine.VerbStop, App: name, Cluster: true, By: "test"}); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/manager/unstable"
 )
 
 const (
@@ -54,7 +55,7 @@ func (c *Cluster) connect() (*nats.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	authority, err := cred.Derive(cookie, manager.DefaultCluster)
+	authority, err := cred.Derive(cookie, unstable.DefaultCluster)
 	if err != nil {
 		return nil, err
 	}
@@ -87,7 +88,7 @@ func (d dialer) Dial(network, _ string) (net.Conn, error) {
 	if r == nil {
 		return nil, manager.ErrNotRunning
 	}
-	_, address, connected := strings.Cut(r.node.URL(), "://")
+	_, address, connected := strings.Cut(r.node.Unstable().URL(), "://")
 	if !connected {
 		return nil, manager.ErrNotRunning
 	}

@@ -33,7 +33,7 @@ func (a *aborter) abort(app policy.App, reason error) {
 	n, begun := a.node, time.Now()
 	a.stuck.Store(app, nil)
 	go func() {
-		n.Note(audit.Event{Type: audit.Command, App: app, Node: n.Name(), Warning: true, Detail: "the node ends its process: " + reason.Error()})
+		n.Unstable().Note(audit.Event{Type: audit.Command, App: app, Node: n.Name(), Warning: true, Detail: "the node ends its process: " + reason.Error()})
 		n.agent.Post(machine.Hangs{App: app})
 		n.agent.Shutdown(1)
 	}()

@@ -11,6 +11,7 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/manager/internal/fence/watchdog"
 	"github.com/regent/regent/manager/internal/node/link"
+	"github.com/regent/regent/manager/unstable"
 	"github.com/regent/regent/policy/applying"
 )
 
@@ -23,7 +24,7 @@ func checkBoot(o *Options) (plan, error) {
 	if err != nil {
 		return p, fmt.Errorf("%w: %w", ErrConfig, err)
 	}
-	return p, CheckSpecs(o.Config.Specs)
+	return p, unstable.CheckSpecs(o.Config.Specs)
 }
 
 // bootStep is one step of a boot. If a key of the files can make it fail or wait, it needs a trial, which leaves nothing behind.

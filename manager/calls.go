@@ -13,12 +13,9 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/proc"
 	"github.com/regent/regent/bus/service"
-	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/internal/node/agent"
-	"github.com/regent/regent/manager/internal/node/keys"
+	"github.com/regent/regent/manager/unstable"
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/policy/access"
-	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
@@ -58,74 +55,43 @@ var (
 // the app was not started there, StartApp waits without limit. If ctx ends after the start is in
 // the records, the start continues. An empty RestartType means the app's configured type.
 func (n *Node) StartApp(ctx context.Context, a policy.App, t RestartType) error {
-	return n.Call(ctx, machine.Command{Verb: machine.VerbStart, App: a, Type: t})
+	return n.Unstable().Call(ctx, machine.Command{Verb: machine.VerbStart, App: a, Type: t})
 }
 
 // StopApp stops an app on this node (OTP: application:stop/1). If the app runs here, StopApp waits
 // until it has ended, and no other node takes over. If the app runs elsewhere, it keeps running,
 // and this node is no longer a standby.
 func (n *Node) StopApp(ctx context.Context, a policy.App) error {
-	return n.Call(ctx, machine.Command{Verb: machine.VerbStop, App: a})
+	return n.Unstable().Call(ctx, machine.Command{Verb: machine.VerbStop, App: a})
 }
-
-// StopEverywhere stops an app, wherever it runs. A later start on any of its nodes runs it again.
-func (n *Node) StopEverywhere(ctx context.Context, a policy.App) error {
-	return n.Call(ctx, machine.Command{Verb: machine.VerbStop, App: a, All: true})
-}
-
-// StartInCluster starts an app on all its nodes, and returns when it runs. The app stays started when nodes
-// restart, until StopInCluster.
-func (n *Node) StartInCluster(ctx context.Context, a policy.App, t RestartType) error {
-	return n.Call(ctx, machine.Command{Verb: machine.VerbStart, App: a, Type: t, Cluster: true, By: n.caller()})
-}
-
-// StopInCluster stops an app on all nodes, and returns when its processes are gone. The app stays stopped
-// until StartInCluster or "regent start". Meanwhile StartApp fails with ErrStopped.
-func (n *Node) StopInCluster(ctx context.Context, a policy.App) error {
-	return n.Call(ctx, machine.Command{Verb: machine.VerbStop, App: a, Cluster: true, By: n.caller()})
-}
-
-func (n *Node) caller() string { return "the program of " + n.opts.Name }
 
 // Takeover moves an app to this node, whatever the priority (OTP: application:takeover/2). The app
 // must be started here and run on another node. Takeover returns when the app runs here.
 func (n *Node) Takeover(ctx context.Context, a policy.App, t RestartType) error {
-	return n.Call(ctx, machine.Command{Verb: machine.VerbTakeover, App: a, Type: t})
+	return n.Unstable().Call(ctx, machine.Command{Verb: machine.VerbTakeover, App: a, Type: t})
 }
 
 // Permit says whether this node may run an app (OTP: application:permit/2). If you withdraw the
 // permission, the app moves to the next node. If you give it, the app may move here. As in OTP, a
-// restart of the node forgets the permission; PermitPersist keeps it.
+// restart of the node forgets the permission.
 func (n *Node) Permit(ctx context.Context, a policy.App, permitted bool) error {
-	return n.Call(ctx, machine.Command{Verb: machine.VerbPermit, App: a, Permitted: permitted})
+	return n.Unstable().Call(ctx, machine.Command{Verb: machine.VerbPermit, App: a, Permitted: permitted})
 }
 
-// PermitPersist is like Permit, but the setting survives restarts of this node and wins over the
-// configuration. It needs a quorum.
-func (n *Node) PermitPersist(ctx context.Context, a policy.App, permitted bool) error {
-	return n.Call(ctx, machine.Command{Verb: machine.VerbPermit, App: a, Permitted: permitted, Persist: true})
-}
-
-// Reset makes this node forget the crashes and failures of an app. An app that waits for its next
-// attempt here starts at once.
-func (n *Node) Reset(ctx context.Context, a policy.App) error {
-	return n.Call(ctx, machine.Command{Verb: machine.VerbReset, App: a})
-}
-
-// EnsureStarted is like StartApp, but returns no error if the app is started already (OTP:
+// ensureStarted is like StartApp, but returns no error if the app is started already (OTP:
 // application:ensure_started/2).
-func (n *Node) EnsureStarted(ctx context.Context, a policy.App, t RestartType) error {
+func (n *Node) ensureStarted(ctx context.Context, a policy.App, t RestartType) error {
 	if err := n.StartApp(ctx, a, t); !errors.Is(err, ErrAlreadyStarted) {
 		return err
 	}
 	return nil
 }
 
-// EnsureAllStarted is like EnsureStarted, and returns the apps that it has started (OTP:
+// EnsureAllStarted is like StartApp, but accepts an app that is started already (OTP:
 // application:ensure_all_started/2). It first starts the app's dependencies, which the configuration
-// lists under "after".
+// lists under "after". It returns the apps that it has started.
 func (n *Node) EnsureAllStarted(ctx context.Context, a policy.App, t RestartType) (started []policy.App, _ error) {
-	for _, app := range n.View().StartOrder(a) {
+	for _, app := range n.Unstable().View().StartOrder(a) {
 		if err := n.StartApp(ctx, app, t); err == nil {
 			started = append(started, app)
 		} else if !errors.Is(err, ErrAlreadyStarted) {
@@ -138,7 +104,7 @@ func (n *Node) EnsureAllStarted(ctx context.Context, a policy.App, t RestartType
 // Load returns ErrNotLoaded if this node does not know an app (OTP: application:load/1). You don't
 // have to call it before StartApp.
 func (n *Node) Load(ctx context.Context, a policy.App) error {
-	return n.Call(ctx, machine.Command{Verb: machine.VerbLoad, App: a})
+	return n.Unstable().Call(ctx, machine.Command{Verb: machine.VerbLoad, App: a})
 }
 
 // Distribution says where an app may run (OTP: {App, Timeout, [Node | {Node, ...}]} of kernel's
@@ -160,68 +126,18 @@ func (n *Node) LoadDistributed(ctx context.Context, a policy.App, d Distribution
 	if err := s.Check(); err != nil {
 		return fmt.Errorf("%w: %w", ErrBadDistribution, err)
 	}
-	return n.Call(ctx, machine.Command{Verb: machine.VerbLoad, App: a, Spec: &s, Detail: "loaded: " + s.Term()})
-}
-
-// Call gives any command to the node and waits for the answer. The methods above are shorthands for
-// Call. If the verb is unknown, the error wraps ErrOptions.
-func (n *Node) Call(ctx context.Context, c machine.Command) error {
-	if !n.running.Load() {
-		return ErrNotRunning
-	}
-	if c.Verb == machine.VerbTakeover {
-		c.Problem = n.standbys.WhyNotTakeOver(c.App)
-	}
-	err := n.agent.Call(ctx, c)
-	if err == nil && c.Verb == machine.VerbReset {
-		err = cmp.Or(n.jobs.Reset(ctx, c.App), n.standbys.Reset(ctx, c.App))
-	}
-	if errors.Is(err, machine.RefuseNoVerb) {
-		return fmt.Errorf("%w: %w", ErrOptions, err)
-	}
-	return orNotRunning(err)
-}
-
-// View returns what this node knows, without asking the store or other nodes. The result is about 20 ms old,
-// or older with many apps or a busy machine. It shows the effect of every call that has returned. Don't change
-// the result. For output to people or other programs, use Status.
-func (n *Node) View() *machine.Status {
-	if n.running.Load() {
-		return n.agent.Status()
-	}
-	return &machine.Status{Node: n.Name()}
-}
-
-// Hangs reports whether the node has stopped working, like /healthz. A node that waits for others, or has
-// no quorum, does not hang.
-func (n *Node) Hangs() bool { return len(n.reporter.Unhealthy()) > 0 }
-
-// Note adds an event to the history of the cluster.
-func (n *Node) Note(e audit.Event) {
-	if n.running.Load() {
-		n.agent.Note(e)
-	}
+	return n.Unstable().Call(ctx, machine.Command{Verb: machine.VerbLoad, App: a, Spec: &s, Detail: "loaded: " + s.Term()})
 }
 
 // WhichApplications lists the apps that run on this node, sorted by name (OTP:
-// application:which_applications/0). The list is as old as the result of View.
+// application:which_applications/0). The list is about 20 ms old, and shows the effect of every call that has returned.
 func (n *Node) WhichApplications() []policy.App {
-	for _, s := range n.View().Nodes {
+	for _, s := range n.Unstable().View().Nodes {
 		if s.Name == n.Name() {
 			return s.Running
 		}
 	}
 	return nil
-}
-
-// LoadedApplications lists the apps that this node knows, sorted by name (OTP:
-// application:loaded_applications/0): configured, written in Go, or loaded at run time.
-func (n *Node) LoadedApplications() []policy.App {
-	var out []policy.App
-	for _, a := range n.View().Apps {
-		out = append(out, a.Name)
-	}
-	return out
 }
 
 // GetEnv returns a parameter from the app's own section of the configuration, as JSON (OTP:
@@ -261,23 +177,6 @@ func NodeOf(s Start) *Node {
 	return n
 }
 
-// specMax is the size limit of the specification in bytes, as JSON. It leaves 16 KiB for the other
-// fields of the same record in the store.
-const specMax = kv.MaxValue - 16<<10
-
-// CheckSpecs refuses a specification that does not fit into its record. The error wraps ErrConfig.
-func CheckSpecs(specs []policy.Spec) error {
-	if size := specSize(specs); size > specMax {
-		return fmt.Errorf("%w: %d distributed apps are too many: %d bytes of specification, at most %d", ErrConfig, len(specs), size, specMax)
-	}
-	return nil
-}
-
-func specSize(specs []policy.Spec) int {
-	raw, _ := json.Marshal(specs) // can't fail
-	return len(raw)
-}
-
 // Applied is the result of ApplyConfig: the nodes that are up, and a text for each change.
 type Applied = service.ConfigReply
 
@@ -288,7 +187,7 @@ type Applied = service.ConfigReply
 // specification uses the applied one, and warns. Under Erlang's rules it exits with code 6.
 //
 // Errors: ErrVoters if c lists other voters under servers, ErrInUse if an app that is started would no longer be
-// distributed, ErrOvertaken, ErrConfig, and those of Call.
+// distributed, ErrOvertaken, ErrConfig, ErrBehind and ErrGivenUp.
 func (n *Node) ApplyConfig(ctx context.Context, c *Config) (Applied, error) {
 	var listed []node.Name
 	if len(c.Servers) > 0 {
@@ -307,7 +206,7 @@ func (n *Node) apply(ctx context.Context, listed []node.Name, specs []policy.Spe
 
 // applySpecs also accepts an empty specification.
 func (n *Node) applySpecs(ctx context.Context, listed []node.Name, specs []policy.Spec) (Applied, error) {
-	if err := CheckSpecs(specs); err != nil {
+	if err := unstable.CheckSpecs(specs); err != nil {
 		return Applied{}, err
 	}
 	if !n.running.Load() {
@@ -315,7 +214,7 @@ func (n *Node) applySpecs(ctx context.Context, listed []node.Name, specs []polic
 	}
 	stored := n.store.Specification(ctx)
 	if stored == nil { // for example, the store is electing a leader
-		stored = &policy.SpecRecord{Voters: n.plan.spec.Voters, Specs: n.View().Specs}
+		stored = &policy.SpecRecord{Voters: n.plan.spec.Voters, Specs: n.Unstable().View().Specs}
 	}
 	if now := n.roster.Get().Target(); !n.plan.external && len(listed) > 0 && !slices.Equal(listed, now) && !slices.Equal(listed, stored.Voters) {
 		return Applied{}, &machine.Refusal{Kind: machine.RefuseVoters, Reason: fmt.Sprintf(
@@ -333,42 +232,16 @@ func (n *Node) applySpecs(ctx context.Context, listed []node.Name, specs []polic
 		done.Changed = append(done.Changed, d.Change())
 	}
 	detail := "applied: " + cmp.Or(strings.Join(done.Changed, "; "), "no change")
-	if err := n.Call(ctx, machine.Command{Verb: machine.VerbConfig, Apply: rec, Detail: detail}); err != nil {
+	if err := n.Unstable().Call(ctx, machine.Command{Verb: machine.VerbConfig, Apply: rec, Detail: detail}); err != nil {
 		return Applied{}, err
 	}
 	n.jobs.Forget(ctx, stored.Specs, specs)
-	for _, s := range n.View().Nodes {
+	for _, s := range n.Unstable().View().Nodes {
 		if s.State == status.NodeUp {
 			done.Nodes = append(done.Nodes, s.Name)
 		}
 	}
 	return done, nil
-}
-
-// Change is one difference between a node and its configuration. Its fields are Key, Effect, Advice and Detail.
-type Change = config.Change
-
-// PlanReload returns what Reload would do. It changes nothing.
-func (n *Node) PlanReload(c *Config) ([]Change, error) {
-	if !n.running.Load() {
-		return nil, ErrNotRunning
-	}
-	plan, err := n.reloader.Plan(c)
-	return plan.Changes, err
-}
-
-// Reload gives this node new definitions of its apps. New apps appear, and removed apps go unless they are started.
-// If an app runs here and its command, environment, user, checks, limits or cleanup have changed, the app restarts here.
-// Reload returns when these apps run again. The result also names each change that is not applied, with what to do.
-//
-// After ErrConfig nothing has changed. After ErrStartFailed the changes are applied, but an app did not start again.
-// Don't change c afterwards.
-func (n *Node) Reload(ctx context.Context, c *Config) ([]Change, error) {
-	if !n.running.Load() {
-		return nil, ErrNotRunning
-	}
-	changes, err := n.reloader.Reload(ctx, c, nil)
-	return changes, orNotRunning(err)
 }
 
 func orNotRunning(err error) error {
@@ -388,42 +261,6 @@ func describeSpecDiff(theirs, ours *policy.SpecRecord) string {
 		return ""
 	}
 	return ": " + strings.Join(texts, "; ")
-}
-
-// Errors about replacing the cookie. The first three are RefusalKinds, so that clients can recognize
-// them in a reply.
-var (
-	ErrNoCookie      error = keys.ErrNoCookie      // from ChangeCookies
-	ErrCookieStep    error = keys.ErrCookieStep    // from ChangeCookies: a step was skipped
-	ErrCookieKey     error = keys.ErrCookieKey     // from ChangeCookies
-	ErrCookieDropped       = keys.ErrCookieDropped // the node was started with an old cookie
-)
-
-// CookieState has the fingerprints of the cookies that a node uses and accepts.
-type CookieState = access.Cookies
-
-// CookieState returns which cookies the node uses and accepts.
-func (n *Node) CookieState() (CookieState, error) {
-	if !n.running.Load() {
-		return CookieState{}, ErrNotRunning
-	}
-	return n.cookies.Current(), nil
-}
-
-// ChangeCookies changes the cookies of the running node, without stopping anything. It makes one
-// step: accept a new cookie, use it, or drop the old one. To replace the cookie of a cluster, make
-// each step on all nodes before the next step. "regent cookie rotate" does this.
-//
-// The node looks for a new cookie in Options.Cookies, and remembers the step over restarts. After
-// ErrNoCookie, ErrCookieStep or ErrCookieKey nothing has changed.
-func (n *Node) ChangeCookies(ctx context.Context, want CookieState) (CookieState, error) {
-	if !n.running.Load() {
-		return CookieState{}, ErrNotRunning
-	}
-	return n.cookies.Change(ctx, want, keys.Users{
-		Conn: n.conn, Server: n.server.Load, Store: n.store, Apps: n.appLogins,
-		RenewWarden: n.guard.Warden.Renew, OutageMax: n.plan.lease.KVOutage,
-	})
 }
 
 // SetCookie lets this node exchange messages with a node of another cluster (OTP:

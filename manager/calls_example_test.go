@@ -11,6 +11,7 @@ import (
 
 	"github.com/regent/regent/bus/proc"
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/manager/unstable"
 	"github.com/regent/regent/tests/kit/port"
 )
 
@@ -86,7 +87,7 @@ func ExampleNode_Takeover() {
 	check(n1.StartApp(ctx, "web", ""))
 	check(n2.StartApp(ctx, "web", "")) // n2 is now a standby
 	check(n2.Takeover(ctx, "web", ""))
-	check(n2.StopEverywhere(ctx, "web"))
+	check(n2.StopApp(ctx, "web"))
 	// Output:
 	// web starts on n1@here: normal, epoch 1
 	// app is being stopped
@@ -149,7 +150,7 @@ application_env: {web: {color: blue}}
 	check(err)
 	start := func(name string) (*manager.Node, func()) {
 		n, err := manager.New(manager.Options{
-			Name: name, Config: config, Cookie: cookie, DataDir: filepath.Join(dir, name), Shared: true, NewCluster: true,
+			Name: name, Config: config, Cookie: cookie, DataDir: filepath.Join(dir, name), Shared: true, Settings: unstable.Settings{NewCluster: true},
 			Apps: map[string]func() manager.Application{"web": func() manager.Application { return app }}, Logger: slog.New(slog.DiscardHandler),
 		})
 		check(err)

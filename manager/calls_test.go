@@ -64,7 +64,7 @@ func TestCallWithAnUnknownVerbWrapsErrOptions(t *testing.T) {
 	n := nodeWith(t, threeNodes)
 	n.running.Store(true)
 	runAgent(t, n)
-	if err := n.Call(t.Context(), machine.Command{Verb: "dance", App: "myapp"}); !errors.Is(err, ErrOptions) || !errors.Is(err, machine.RefuseNoVerb) {
+	if err := n.Unstable().Call(t.Context(), machine.Command{Verb: "dance", App: "myapp"}); !errors.Is(err, ErrOptions) || !errors.Is(err, machine.RefuseNoVerb) {
 		t.Errorf("got %v", err)
 	}
 }

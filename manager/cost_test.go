@@ -12,6 +12,7 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/manager/internal/fence/guard"
 	"github.com/regent/regent/manager/internal/fence/warden"
+	"github.com/regent/regent/manager/unstable"
 	"github.com/regent/regent/policy/fence/proof"
 	"github.com/regent/regent/tests/kit/port"
 	"github.com/regent/regent/tests/kit/scope"
@@ -112,7 +113,7 @@ func (c *costCluster) prepare() {
 	for _, name := range []string{"n1@h", "n2@h", "n3@h"} {
 		n := &costNode{link: c.server.Link(), started: make(chan struct{}, 2*c.apps)}
 		o := Options{
-			Name: name, Config: config, Cookie: cookie, NATS: c.access(n.link), DataDir: c.t.TempDir(), Shared: true, NewCluster: true,
+			Name: name, Config: config, Cookie: cookie, DataDir: c.t.TempDir(), Shared: true, Settings: unstable.Settings{NATS: c.access(n.link), NewCluster: true},
 			Apps: map[string]func() Application{}, Logger: slog.New(slog.DiscardHandler),
 		}
 		for _, app := range config.Specs {

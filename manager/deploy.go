@@ -24,7 +24,7 @@ type deployedNode interface {
 	View() *machine.Status
 	Permit(ctx context.Context, app policy.App, permitted bool) error
 	StopApp(ctx context.Context, app policy.App) error
-	EnsureStarted(ctx context.Context, app policy.App, restart RestartType) error
+	ensureStarted(ctx context.Context, app policy.App, restart RestartType) error
 	applySpecs(ctx context.Context, listed []node.Name, specs []policy.Spec) (Applied, error)
 }
 
@@ -82,7 +82,7 @@ func (d *deployer) permitAgain(ctx context.Context) {
 // resume does not end an operator's stop: the start is then refused, and "regent start" reaches this node too.
 func (d *deployer) resume(ctx context.Context, app policy.App) {
 	delete(d.withdrawn, app)
-	d.try(ctx, func(ctx context.Context) error { return d.node.EnsureStarted(ctx, app, "") })
+	d.try(ctx, func(ctx context.Context) error { return d.node.ensureStarted(ctx, app, "") })
 }
 
 func (d *deployer) apply(ctx context.Context, specs []policy.Spec) {

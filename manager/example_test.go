@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/manager/unstable"
 )
 
 // greeter is an app. It is up when Start has returned, and runs until its context ends.
@@ -54,8 +55,8 @@ distributed: [{app: greeter, timeout: 5s, nodes: [node1@here]}]
 	}
 	n, err := manager.New(manager.Options{
 		Name: "node1@here", Config: cfg, Cookie: cookie, DataDir: filepath.Join(dir, "data"),
-		Listen: "127.0.0.1:0", // any free port
-		Apps:   map[string]func() manager.Application{"greeter": func() manager.Application { return greeter{} }},
+		Settings: unstable.Settings{Listen: "127.0.0.1:0"}, // any free port, for this example; a program needs no Settings
+		Apps:     map[string]func() manager.Application{"greeter": func() manager.Application { return greeter{} }},
 	})
 	if err != nil {
 		fmt.Println(err)

@@ -7,12 +7,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/regent/regent/manager/unstable"
 )
 
 // withWork returns the options of a node that has the app "work" in Go, and starts it.
 func withWork(t *testing.T, yaml string) Options {
 	t.Helper()
-	c, err := ParseConfig([]byte("servers: [n@localhost]\n" + yaml))
+	c, err := unstable.ParseConfig([]byte("servers: [n@localhost]\n" + yaml))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -54,11 +56,11 @@ func TestTheLeaseHasRoomForTheGrace(t *testing.T) {
 }
 
 func TestParseConfigReadsBothFormatsAndNoFile(t *testing.T) {
-	if c, err := ParseConfig([]byte(`[{kernel, [{distributed, [{work, [n@a]}]}]}].`)); err != nil || len(c.Specs) != 1 {
+	if c, err := unstable.ParseConfig([]byte(`[{kernel, [{distributed, [{work, [n@a]}]}]}].`)); err != nil || len(c.Specs) != 1 {
 		t.Errorf("Erlang terms: %v", err)
 	}
 	for text, want := range map[string]string{"lease: 3s\nlaese: 1s": "(configuration):2:1", `["doc.go"].`: "no such file"} {
-		if _, err := ParseConfig([]byte(text)); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := unstable.ParseConfig([]byte(text)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %q", text, err, want)
 		}
 	}

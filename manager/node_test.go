@@ -12,6 +12,8 @@ import (
 	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/internal/node/agent"
+	"github.com/regent/regent/manager/internal/node/datadir"
+	"github.com/regent/regent/manager/internal/node/roster"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/machine"
@@ -56,10 +58,10 @@ func TestExitCodes(t *testing.T) {
 		{bus.ErrRefused, true, ExitRefused, "--creds"},
 		{kv.ErrOtherCookie, true, ExitRefused, ""},
 		{embedded.ErrDataDirInUse, false, ExitDuplicate, "runs on this machine already"},
-		{fmt.Errorf("%w: %w", ErrNameTaken, embedded.ErrPortTaken), false, ExitDuplicate, "runs on this machine already"},
+		{fmt.Errorf("%w: %w", roster.ErrNameTaken, embedded.ErrPortTaken), false, ExitDuplicate, "runs on this machine already"},
 		{embedded.ErrPortTaken, false, ExitFailed, "ports"},
 		{embedded.ErrModeChanged, false, ExitFailed, "--data"},
-		{ErrState, false, ExitFailed, "restore this file"},
+		{datadir.ErrState, false, ExitFailed, "restore this file"},
 		{bus.ErrUnreachable, false, ExitFailed, ""},
 		{errors.New("anything"), false, ExitFailed, ""},
 	} {

@@ -2,27 +2,19 @@ package manager
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
-	"io"
-	"io/fs"
 	"log/slog"
-	"net"
-	"os"
-	"path/filepath"
 	"runtime"
 	"slices"
 	"time"
 
-	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/proc"
 	"github.com/regent/regent/internal/host/private"
-	"github.com/regent/regent/internal/resolve"
 	"github.com/regent/regent/manager/internal/app/apps"
 	"github.com/regent/regent/manager/internal/node/roster"
-	"github.com/regent/regent/manager/web"
+	"github.com/regent/regent/manager/unstable"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
@@ -32,30 +24,7 @@ import (
 // LoadConfig reads configuration files, as Erlang terms or YAML. If several files set the same key,
 // the last one wins. The error lists every mistake on its own line, with file, line and column.
 func LoadConfig(files ...string) (*Config, error) {
-	return config.LoadWithZones(ReadConfigFile, time.LoadLocation, files, nil)
-}
-
-// ParseConfig is like LoadConfig for a text that the program has, for example from go:embed. The text can't include files.
-func ParseConfig(text []byte) (*Config, error) {
-	const name = "(configuration)"
-	read := func(path string) ([]byte, error) {
-		if path != name {
-			return nil, fs.ErrNotExist
-		}
-		return text, nil
-	}
-	return config.LoadWithZones(read, time.LoadLocation, []string{name}, nil)
-}
-
-// ReadConfigFile reads a file for config.Load. It stops one byte after the largest size that
-// config.Load accepts, so that a huge file or an endless device does no harm.
-func ReadConfigFile(path string) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = f.Close() }()
-	return io.ReadAll(io.LimitReader(f, config.SizeMax+1))
+	return config.LoadWithZones(unstable.ReadConfigFile, time.LoadLocation, files, nil)
 }
 
 // LoadCookie reads a cookie file. If the file is missing, LoadCookie creates it.
@@ -64,23 +33,9 @@ func LoadCookie(path string) (Cookie, error) { return cred.LoadCookie(path, fals
 // Options describe a node. Name, Config and Cookie are required. The zero value of every other
 // field is its default.
 type Options struct {
-	Name    string  // name@host
-	Cluster string  // default: DefaultCluster
-	Config  *Config // as at the start; see Node.Reload
-	// ReadConfig reads the node's files again, for "regent reload". The node also calls it about once a second, to show
-	// in the status that the files have changed; every 10 s while Config.Files are on disk and untouched.
-	// Calls may overlap. nil: only Node.Reload changes the configuration.
-	ReadConfig func() (*Config, error)
-	Cookie     Cookie
-	Also       Cookie // a second cookie that the node accepts while the cookie is being replaced
-	// Cookies returns the cookies that are in the cookie files now. The node calls it when the
-	// running cluster changes its cookie (Node.ChangeCookies). nil: Cookie and Also.
-	Cookies func() ([]Cookie, error)
-	Hidden  bool // the node never runs distributed apps, and no other node waits for it (erl -hidden)
-
-	// SecretFiles names the files with the node's cookies and keys. The node refuses to copy an app's data
-	// that contains one of them (the key copy_every).
-	SecretFiles []string
+	Name   string  // name@host
+	Config *Config // see LoadConfig
+	Cookie Cookie  // see LoadCookie and NewCookie
 
 	// Apps has the apps that are written in Go. The function makes a new Application for each
 	// start. Every other app of the configuration needs a command.
@@ -98,62 +53,27 @@ type Options struct {
 	// name. See package proc.
 	Functions map[string]proc.Func
 
-	// NATS names an external NATS and the login for it. Without a login, the node uses a key that is
-	// derived from the cookie. If NATS is zero, the key nats counts. Without both, the voters run NATS servers inside.
-	NATS Access
-	// NATSFor replaces NATS in a program that merges its own flags with the key nats. The node calls it at its
-	// start, and for each file of "regent apply". If the result has no server, the voters run NATS servers inside.
-	NATSFor func(*Config) (Access, error)
-
-	DataDir       string // default: DefaultDataDir
-	Listen        string // address for clients; default: the node's client address in the port map
-	ClusterListen string // address for routes between voters; default: the node's cluster address in the port map
-	NewCluster    bool   // promises that no other node runs, so the node need not wait for old instances
-
-	// HTTP is the address, HOST:PORT, for the page in the browser, /metrics, /active/APP, /healthz and /readyz. Empty: no HTTP.
-	HTTP string
-	// HTTPExposure adds TLS and further host names. Without them, only this machine can use the page.
-	HTTPExposure web.Exposure
+	DataDir string // must survive restarts; default: $XDG_STATE_HOME/regent/NODE
 
 	// Start lists the apps that the node starts as soon as it is up.
 	Start []StartRequest
-
-	// Warden says whether the node has a warden: a second process that kills the apps of a node
-	// that was killed or hangs. Default: WardenAuto. Linux only; the program must call Main.
-	Warden WardenMode
 
 	// Shared says that this process runs other things beside this node, as tests do. The node then
 	// has no warden, and the kernel does not kill the process if the node hangs past its deadline.
 	Shared bool
 
-	Version string
-	Logger  *slog.Logger // nil: slog.Default(). If it blocks, the node runs on, and may drop lines
-	// Output is called with every line that an app's process prints. Calls for different apps may
-	// overlap. If Output is too slow, it misses lines. nil: the lines go to the log.
-	Output func(Line)
-	// Abort ends the program. The node calls it when an app in Go does not return after it was killed.
-	// nil: the node reports the app and calls os.Exit(1). After a stop timeout, it first tries to stop its other apps.
-	Abort func(reason string)
+	Logger *slog.Logger // nil: slog.Default(). If it blocks, the node runs on, and may drop lines
+
+	unstable.Settings // not for users
+
+	NewCluster bool // SHIM
 }
-
-// WardenMode says whether a node needs its warden.
-type WardenMode string
-
-// Warden modes.
-const (
-	WardenAuto    WardenMode = "auto"    // start a warden; if none answers within one renewal period, start apps anyway
-	WardenOff     WardenMode = "off"     // start no warden; the kernel still kills a node that hangs
-	WardenRequire WardenMode = "require" // apps don't start without a warden
-)
 
 // StartRequest is an app to start. See StartApp.
 type StartRequest struct {
 	App  policy.App
 	Type RestartType // empty: the type in the app's configuration
 }
-
-// Line is one line of an app's output. Its fields are Time, App, Node, Epoch, Stream and Text.
-type Line = policy.Line
 
 // ErrOptions is wrapped by errors about Options. ErrConfig is wrapped by errors about this node's
 // configuration. The caller has to correct both.
@@ -162,26 +82,10 @@ var (
 	ErrConfig  = apps.ErrConfig                     // the configuration is wrong
 )
 
-// DefaultCluster is the cluster name if Options.Cluster is empty.
-const DefaultCluster = "default"
-
-// DefaultDataDir returns $XDG_STATE_HOME/regent/NODE.
-func DefaultDataDir(n node.Name) (string, error) {
-	base := os.Getenv("XDG_STATE_HOME")
-	if !filepath.IsAbs(base) { // the XDG specification says: ignore relative paths
-		home, err := os.UserHomeDir()
-		if err != nil {
-			return "", fmt.Errorf("no data directory: %w. Name a directory with --data DIR", err)
-		}
-		base = filepath.Join(home, ".local", "state")
-	}
-	return filepath.Join(base, "regent", string(n)), nil
-}
-
 // complete sets all defaults and checks the options.
 func (o *Options) complete() (err error) {
-	o.Cluster = cmp.Or(o.Cluster, DefaultCluster)
-	o.Warden = cmp.Or(o.Warden, WardenAuto)
+	o.Cluster = cmp.Or(o.Cluster, unstable.DefaultCluster)
+	o.Warden = cmp.Or(o.Warden, unstable.WardenAuto)
 	o.Logger = cmp.Or(o.Logger, slog.Default())
 	if o.Config == nil {
 		return errors.New("no configuration")
@@ -198,17 +102,17 @@ func (o *Options) complete() (err error) {
 		o.Config = o.Config.WithOwnJobs(node.Name(o.Name))
 	}
 	o.Config = apps.WithOneshots(o.Config, nil)
-	if o.Config.Watchdog != "" && (o.Warden == WardenOff || o.Shared || runtime.GOOS != "linux") {
+	if o.Config.Watchdog != "" && (o.Warden == unstable.WardenOff || o.Shared || runtime.GOOS != "linux") {
 		return errors.New("a watchdog needs Linux and a warden. Remove the key watchdog, or don't use --warden off")
 	}
 	if o.DataDir == "" {
-		o.DataDir, err = DefaultDataDir(node.Name(o.Name))
+		o.DataDir, err = unstable.DefaultDataDir(node.Name(o.Name))
 	}
 	o.DataDir = private.InVolume(o.DataDir)
 	if o.NATS.Server != "" && err == nil {
 		o.NATS, err = o.NATS.Checked()
 	}
-	return cmp.Or(o.Check(), err)
+	return cmp.Or(o.check(), err)
 }
 
 // accessOf returns the settings of the key "nats".
@@ -221,17 +125,8 @@ func accessOf(n config.NATS) (Access, error) {
 	return a, err
 }
 
-// Check checks the names, the addresses and the warden's mode. New calls it after it has set the
-// defaults. The errors name the flags of "regent node".
-func (o *Options) Check() error {
-	for _, a := range []struct{ flag, addr string }{{"--listen", o.Listen}, {"--cluster-listen", o.ClusterListen}, {"--http", o.HTTP}} {
-		if _, _, err := net.SplitHostPort(a.addr); a.addr != "" && err != nil {
-			return fmt.Errorf("%s %q: expected HOST:PORT", a.flag, a.addr)
-		}
-	}
-	if !slices.Contains([]WardenMode{WardenAuto, WardenOff, WardenRequire}, o.Warden) {
-		return fmt.Errorf("--warden: unknown mode %q: expected auto, off or require", o.Warden)
-	}
+// check runs after the defaults are set.
+func (o *Options) check() error {
 	if o.Grace < 0 {
 		return fmt.Errorf("the grace is negative: %v", o.Grace)
 	}
@@ -243,12 +138,10 @@ func (o *Options) Check() error {
 			return err
 		}
 	}
-	_, badName := node.Parse(o.Name)
-	_, badCluster := bus.ParseCluster(o.Cluster)
-	if o.HTTP == "" && (o.HTTPExposure.Cert != "" || len(o.HTTPExposure.Hosts) > 0) {
-		return errors.New("--http-cert and --http-host need --http HOST:PORT")
+	if _, err := node.Parse(o.Name); err != nil {
+		return err
 	}
-	return cmp.Or(badName, badCluster, o.HTTPExposure.Check())
+	return o.Settings.Check()
 }
 
 func (o *Options) definitions() apps.Definitions {
@@ -371,19 +264,4 @@ func (p *plan) guessVoters(o *Options) (err error) {
 // electionLease returns the part of the lease in which apps survive an election.
 func (p *plan) electionLease() time.Duration {
 	return p.lease.TTL - p.lease.Cleanup - p.lease.Reset - p.lease.Return
-}
-
-// OnAllInterfaces returns addr on all interfaces. It uses IPv6 only if other nodes reach this host by
-// IPv6, because systems without IPv6 can't listen on "::".
-func OnAllInterfaces(addr string) string { return roster.OnAllInterfaces(addr) }
-
-// ResolveHost returns the address of a host, so that two names of one machine count as one machine.
-func ResolveHost(host string) (string, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), roster.FirstBootMax)
-	defer cancel()
-	addrs, err := resolve.Host(ctx, host)
-	if err != nil {
-		return "", fmt.Errorf("%w. Give the host's address with --host %s=ADDRESS, in REGENT_HOSTS, or under the configuration key hosts", err, host)
-	}
-	return slices.Min(addrs), nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/regent/regent/manager/internal/app/apps"
 	"github.com/regent/regent/manager/internal/fence/guard"
 	"github.com/regent/regent/manager/internal/node/roster"
+	"github.com/regent/regent/manager/unstable"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
 )
@@ -74,7 +75,7 @@ func TestStartupPlanOfANonVoter(t *testing.T) {
 	if voter := planned(t, Options{Name: "node1@lxw"}, threeNodes); voter.spec.Digest != p.spec.Digest {
 		t.Error("nodes with one configuration have different digests")
 	}
-	if other := planned(t, Options{Name: "node1@lxw", Cluster: "other"}, threeNodes); other.spec.Digest == p.spec.Digest {
+	if other := planned(t, Options{Name: "node1@lxw", Settings: unstable.Settings{Cluster: "other"}}, threeNodes); other.spec.Digest == p.spec.Digest {
 		t.Error("clusters of different names have one digest")
 	}
 }
@@ -95,7 +96,7 @@ func TestTwoVotersCantFoundACluster(t *testing.T) {
 }
 
 func TestStartupPlanWithExternalNATS(t *testing.T) {
-	p := planned(t, Options{Name: "node1@lxw", NATS: Access{Server: "nats://a:4222, nats://b:4222"}}, threeNodes)
+	p := planned(t, Options{Name: "node1@lxw", Settings: unstable.Settings{NATS: Access{Server: "nats://a:4222, nats://b:4222"}}}, threeNodes)
 	if !p.external || len(p.guess.Seats) != 0 {
 		t.Errorf("external %t, voters %v", p.external, p.guess.Seats)
 	}
@@ -135,7 +136,7 @@ func TestListenAddressComesFromFlagsThenConfig(t *testing.T) {
 		{"other bases", "h", "hosts: {h: 127.0.0.9}\nports: {client: 5000, cluster: 7000}", "", "",
 			"127.0.0.9:5000", "127.0.0.9:7000", "127.0.0.9:5000", "127.0.0.9:7000"},
 	} {
-		o := Options{Name: "n@" + c.host, Listen: c.listen, ClusterListen: c.clusterListen, Config: configured(t, one(c.host, c.more))}
+		o := Options{Name: "n@" + c.host, Settings: unstable.Settings{Listen: c.listen, ClusterListen: c.clusterListen}, Config: configured(t, one(c.host, c.more))}
 		r := roster.New(roster.Settings{Self: NodeName(o.Name), Config: o.Config, Listen: o.Listen, ClusterListen: o.ClusterListen})
 		s := r.ServerOptions(planned(t, o, one(c.host, c.more)).guess.Seats[0])
 		if s.ClientListen != c.client || s.ClusterListen != c.cluster {
@@ -158,7 +159,7 @@ func TestWildcardAddressMatchesTheIPVersion(t *testing.T) {
 		"no-such.invalid:1":     "0.0.0.0:1",
 		"without a port at all": "without a port at all",
 	} {
-		if got := OnAllInterfaces(addr); got != want {
+		if got := unstable.OnAllInterfaces(addr); got != want {
 			t.Errorf("%s: %s, want %s", addr, got, want)
 		}
 	}
@@ -177,12 +178,12 @@ func TestInvalidOptionsAreRefusedBeforeStart(t *testing.T) {
 		{"no configuration", Options{Name: self}, "", ErrOptions, "no configuration"},
 		{"no name", Options{}, threeNodes, ErrOptions, ""},
 		{"a name without host", Options{Name: "node1"}, threeNodes, ErrOptions, "node1"},
-		{"cluster name", Options{Name: self, Cluster: "a b"}, threeNodes, ErrOptions, "a b"},
+		{"cluster name", Options{Name: self, Settings: unstable.Settings{Cluster: "a b"}}, threeNodes, ErrOptions, "a b"},
 		{"long name in a short cluster", Options{Name: "n@a.b"}, threeNodes, ErrConfig, "cluster.yaml:4:39"},
-		{"hidden and distributed", Options{Name: self, Hidden: true}, threeNodes, ErrConfig, "cluster.yaml:"},
+		{"hidden and distributed", Options{Name: self, Settings: unstable.Settings{Hidden: true}}, threeNodes, ErrConfig, "cluster.yaml:"},
 		{"lease", Options{Name: self}, threeNodes + "lease: 500ms\n", ErrConfig, "cluster.yaml:8:8"},
-		{"external without URL", Options{Name: self, NATS: Access{Server: " , "}}, threeNodes, ErrOptions, "no server URL"},
-		{"credentials", Options{Name: self, NATS: Access{Server: "nats://a", Creds: filepath.Join(t.TempDir(), "none")}}, threeNodes, ErrOptions, "credentials file"},
+		{"external without URL", Options{Name: self, Settings: unstable.Settings{NATS: Access{Server: " , "}}}, threeNodes, ErrOptions, "no server URL"},
+		{"credentials", Options{Name: self, Settings: unstable.Settings{NATS: Access{Server: "nats://a", Creds: filepath.Join(t.TempDir(), "none")}}}, threeNodes, ErrOptions, "credentials file"},
 	} {
 		if c.yaml != "" {
 			c.opts.Config = configured(t, c.yaml)

@@ -25,9 +25,9 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// FunctionApps is a function that every node has, like FunctionExec. It returns the apps as this
+// functionApps is a function that every node has, like functionExec. It returns the apps as this
 // node sees them.
-const FunctionApps = "apps"
+const functionApps = "apps"
 
 func appsFunction(read func(context.Context) (status.Document, error)) proc.Func {
 	return func(ctx context.Context, _ *proc.Self, _ proc.Payload) (any, error) {
@@ -333,19 +333,16 @@ func retryForeign(ctx context.Context, try func() error, log *slog.Logger) {
 	}
 }
 
-// FunctionExec is a function that every node has. It runs a command of the operating system (OTP:
+// functionExec is a function that every node has. It runs a command of the operating system (OTP:
 // os:cmd/1). The node's configuration must say allow_exec: true.
-const FunctionExec = "exec"
+const functionExec = "exec"
 
-// ExecRequest is the argument of FunctionExec. A list of words, or one word, also works: it becomes
+// execRequest is the argument of functionExec. A list of words, or one word, also works: it becomes
 // the Command.
-type ExecRequest struct {
+type execRequest struct {
 	Command   []string `json:"command"`    // program and arguments; no shell is used
 	TimeoutMS int64    `json:"timeout_ms"` // 0: one minute; at most one hour
 }
-
-// ExecResult is the result of FunctionExec.
-type ExecResult = osproc.Finished
 
 // Limits of commands.
 const (
@@ -356,35 +353,35 @@ const (
 	execWordsMax   = 128 << 10 // bytes; the longest argument that Linux accepts
 )
 
-// Errors of FunctionExec. The caller gets them as text.
+// Errors of functionExec. The caller gets them as text.
 var (
-	ErrExecNotAllowed = errors.New("commands are not allowed on this node: its configuration does not say allow_exec: true") // exec is forbidden
-	ErrExecBusy       = fmt.Errorf("%d commands are already running", execAtOnce)                                            // try again later
-	ErrExecTimeout    = errors.New("the command had not ended in time, and was killed")                                      // see timeout_ms
+	errExecNotAllowed = errors.New("commands are not allowed on this node: its configuration does not say allow_exec: true") // exec is forbidden
+	errExecBusy       = fmt.Errorf("%d commands are already running", execAtOnce)                                            // try again later
+	errExecTimeout    = errors.New("the command had not ended in time, and was killed")                                      // see timeout_ms
 )
 
 func execFunc(allowed bool, log *slog.Logger) proc.Func {
 	slots := make(chan struct{}, execAtOnce)
-	return proc.Function(func(ctx context.Context, _ *proc.Self, r ExecRequest) (ExecResult, error) {
+	return proc.Function(func(ctx context.Context, _ *proc.Self, r execRequest) (osproc.Finished, error) {
 		if !allowed {
-			return ExecResult{}, ErrExecNotAllowed
+			return osproc.Finished{}, errExecNotAllowed
 		}
 		select {
 		case slots <- struct{}{}:
 			defer func() { <-slots }()
 		default:
-			return ExecResult{}, ErrExecBusy
+			return osproc.Finished{}, errExecBusy
 		}
 		return r.run(ctx, log)
 	})
 }
 
-func (r ExecRequest) run(ctx context.Context, log *slog.Logger) (ExecResult, error) {
+func (r execRequest) run(ctx context.Context, log *slog.Logger) (osproc.Finished, error) {
 	if err := r.check(); err != nil {
-		return ExecResult{}, err
+		return osproc.Finished{}, err
 	}
 	timeout := cmp.Or(time.Duration(r.TimeoutMS)*time.Millisecond, execTimeout)
-	ctx, cancel := context.WithTimeoutCause(ctx, timeout, ErrExecTimeout)
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, errExecTimeout)
 	defer cancel()
 	log.Info("this node runs a command for another node", "program", r.Command[0]) // its arguments may be secret
 	result, err := osproc.Once(ctx, r.Command, execOutputMax)
@@ -394,7 +391,7 @@ func (r ExecRequest) run(ctx context.Context, log *slog.Logger) (ExecResult, err
 	return result, err
 }
 
-func (r ExecRequest) check() error {
+func (r execRequest) check() error {
 	switch text, most := strings.Join(r.Command, ""), execTimeoutMax.Milliseconds(); {
 	case strings.ContainsRune(text, 0):
 		return errors.New("a word of the command contains a zero byte (NUL)")
@@ -410,12 +407,12 @@ func (r ExecRequest) check() error {
 
 // UnmarshalJSON also accepts a list of words or one word, as "regent rpc" sends them. A word such
 // as 5 arrives as a JSON number, and becomes text again.
-func (r *ExecRequest) UnmarshalJSON(b []byte) error {
+func (r *execRequest) UnmarshalJSON(b []byte) error {
 	var words []json.RawMessage
 	switch {
 	case json.Unmarshal(b, &words) == nil:
 	case len(b) > 0 && b[0] == '{':
-		type plain ExecRequest
+		type plain execRequest
 		return json.Unmarshal(b, (*plain)(r))
 	default:
 		words = []json.RawMessage{b}

@@ -52,13 +52,13 @@ func (h requestHandler) handle(ctx context.Context, call service.Call) (any, err
 	event := audit.Event{Type: audit.Command, App: call.App, Node: h.node.Name(), Detail: call.Summary(), Who: &who}
 	record := event.Detail != "" && call.First()
 	if record {
-		h.node.Note(event)
+		h.node.Unstable().Note(event)
 	}
 	reply, err := h.do(agent.WithEffectHook(ctx, call.TookEffect), call.Request, who)
 	if err != nil && record && call.Verb == service.VerbLogin { // no other event shows this failure
 		event.Who = nil
 		event.Detail = fmt.Sprintf("could not %s: %v. To check, run: regent cookie logins", event.Detail, err)
-		h.node.Note(event)
+		h.node.Unstable().Note(event)
 	}
 	if errors.Is(orNotRunning(err), ErrNotRunning) {
 		err = service.Errorf(service.CodeUnavailable, "%v", ErrNotRunning)
@@ -112,9 +112,9 @@ func (h requestHandler) do(ctx context.Context, r service.Request, who access.Ca
 		return async.InTurn(ctx, h.reads, who.Name, func() (any, error) { return h.logs.Read(ctx, r.App, r.LogQuery) })
 	case service.VerbCookie:
 		if r.Use == "" {
-			return h.node.CookieState()
+			return h.node.Unstable().CookieState()
 		}
-		return h.node.ChangeCookies(ctx, CookieState{Use: r.Use, Also: r.Also})
+		return h.node.Unstable().ChangeCookies(ctx, access.Cookies{Use: r.Use, Also: r.Also})
 	case service.VerbLogin:
 		return h.logins.Handle(ctx, r)
 	case service.VerbRecord:
@@ -183,7 +183,7 @@ func (h requestHandler) do(ctx context.Context, r service.Request, who access.Ca
 		}
 	}
 	// The state machine decides all other verbs.
-	return nil, h.node.Call(ctx, machine.Command{
+	return nil, h.node.Unstable().Call(ctx, machine.Command{
 		Verb: machine.Verb(r.Verb), App: r.App, Type: r.Type, All: r.All,
 		Permitted: r.Permitted != nil && *r.Permitted, Persist: r.Persist,
 		Cluster: r.Cluster, Node: r.Node, For: r.Duration(), Force: r.Force, Reason: r.Reason, By: who.Calling(r.User),

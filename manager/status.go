@@ -20,6 +20,7 @@ import (
 	"github.com/regent/regent/manager/internal/node/link"
 	"github.com/regent/regent/manager/internal/node/roster"
 	"github.com/regent/regent/manager/internal/node/voter"
+	"github.com/regent/regent/manager/unstable"
 	"github.com/regent/regent/manager/web"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/candidate"
@@ -194,7 +195,7 @@ func (r *reporter) Values() web.Values {
 		Version: r.opts.Version, Cluster: r.opts.Cluster, Status: st, Now: clock{}.Now(), Quorum: doc.Quorum, Singletons: doc.Singletons,
 		Troubles:   explain.Troubles(&doc),
 		Jobs:       slices.DeleteFunc(slices.Clone(doc.Apps), func(a status.App) bool { return a.Job == nil }),
-		Used:       map[string]float64{"lease": r.leaseUsed(st.Renewal), "specification": float64(specSize(st.Specs)) / specMax},
+		Used:       map[string]float64{"lease": r.leaseUsed(st.Renewal), "specification": unstable.SpecsUsed(st.Specs)},
 		EventsLost: a.EventsLost, EventsWaiting: a.EventsWaiting,
 		Dropped: map[string]uint64{
 			"malformed": b.Malformed, "foreign": b.Foreign, "too_large": b.TooLarge, "overflow": b.Overflow,
@@ -265,7 +266,7 @@ func (r *reporter) firstBootHint(st *machine.Status) []any {
 }
 
 // print writes a line of an app to the node's own log.
-func (r *reporter) print(l Line) {
+func (r *reporter) print(l policy.Line) {
 	if r.opts.Output != nil {
 		r.opts.Output(l)
 	} else {

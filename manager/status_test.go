@@ -15,13 +15,14 @@ import (
 	"github.com/regent/regent/manager/internal/node/keys"
 	"github.com/regent/regent/manager/internal/node/link"
 	"github.com/regent/regent/manager/internal/node/voter"
+	"github.com/regent/regent/manager/unstable"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/tests/kit/bubble"
 )
 
 func httpNode(t *testing.T, addr string, log io.Writer) *Node {
 	t.Helper()
-	n, err := New(Options{Name: self, HTTP: addr, Version: "1.2.3", Config: configured(t, threeNodes), Logger: slog.New(slog.NewJSONHandler(log, nil))})
+	n, err := New(Options{Name: self, Settings: unstable.Settings{HTTP: addr, Version: "1.2.3"}, Config: configured(t, threeNodes), Logger: slog.New(slog.NewJSONHandler(log, nil))})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/manager/unstable"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
 )
@@ -97,7 +98,7 @@ func runInterruptibly[T any](ctx context.Context, f func() (T, error)) (T, error
 
 func loadFiles(ctx context.Context, files []string, params ...config.Param) (*config.Config, error) {
 	return runInterruptibly(ctx, func() (*config.Config, error) {
-		return config.LoadWithZones(manager.ReadConfigFile, time.LoadLocation, files, params)
+		return config.LoadWithZones(unstable.ReadConfigFile, time.LoadLocation, files, params)
 	})
 }
 
@@ -145,7 +146,7 @@ func checkConfigs(files []string, merge, external bool, now time.Time) *configCh
 			continue
 		}
 		c.checkSingleFile(file, cfg)
-		for _, r := range manager.RefusedApps(cfg) {
+		for _, r := range unstable.RefusedApps(cfg) {
 			if !r.LacksNodes || len(cfg.Specs) > 0 || !isPlacedBy(all, r.App) {
 				c.add(file, false, r.Diagnostic)
 			}
@@ -209,7 +210,7 @@ func (c *configCheck) checkSingleFile(file string, cfg *config.Config) {
 	if _, err := cfg.Timing(c.external); err != nil {
 		c.add(file, false, err)
 	}
-	if err := manager.CheckSpecs(cfg.Specs); err != nil {
+	if err := unstable.CheckSpecs(cfg.Specs); err != nil {
 		c.add(file, true, fmt.Errorf("the file is valid, but no node can start with it: %w", err))
 	}
 }

@@ -21,7 +21,7 @@ import (
 	"github.com/regent/regent/cmd/regent/internal/nodefile"
 	"github.com/regent/regent/cmd/regent/internal/support"
 	"github.com/regent/regent/kv"
-	"github.com/regent/regent/manager"
+	"github.com/regent/regent/manager/unstable"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/checkup"
@@ -181,7 +181,7 @@ func (f *doctorFlags) findOwnServer(ctx context.Context, self node.Name) {
 	if _, _, err := localNodes(f.target); err == nil || f.namedServer() != "" || f.context != "" {
 		return
 	}
-	addresses, _ := f.node.Config.PortMap(self, manager.ResolveHost) // checkConfig reports the error
+	addresses, _ := f.node.Config.PortMap(self, unstable.ResolveHost) // checkConfig reports the error
 	i := slices.IndexFunc(addresses, func(a config.Address) bool { return a.Node == self })
 	if i < 0 || !doctor.Listens(ctx, addresses[i].Client) {
 		return
@@ -226,7 +226,7 @@ func (f *doctorFlags) checkDataDir(self node.Name) doctor.Check {
 	if f.node.DataDir != "" {
 		return doctor.DataDir(f.node.DataDir)
 	}
-	dir, err := manager.DefaultDataDir(self)
+	dir, err := unstable.DefaultDataDir(self)
 	if err != nil {
 		return failedCheck("data directory", err, "name a directory with --data")
 	}
@@ -256,7 +256,7 @@ func (f *doctorFlags) checkConfig(ctx context.Context, self node.Name, loadErr e
 	if cluster.external || err != nil && cluster.voters == nil {
 		return checks
 	}
-	addresses, err := c.PortMap(self, manager.ResolveHost)
+	addresses, err := c.PortMap(self, unstable.ResolveHost)
 	if cluster.voters != nil { // the configuration counts only at the first boot
 		voters, addresses, err = nil, nil, nil
 		for _, a := range cluster.voters {

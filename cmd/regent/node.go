@@ -25,6 +25,7 @@ import (
 	"github.com/regent/regent/internal/host/spool"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/manager/local/samehost"
+	"github.com/regent/regent/manager/unstable"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/config"
@@ -97,14 +98,14 @@ func (f *nodeFlags) bind(fs *pflag.FlagSet) {
 	fs.StringVar(&f.login.server, "server", "", "use the external NATS at `URL` instead of the built-in server")
 	fs.StringVar(&f.login.context, "context", "", "use the external NATS from the nats CLI context `NAME`")
 	f.login.bind(fs, "(default: the cookie's key)")
-	fs.StringVar((*string)(&f.Warden), "warden", string(manager.WardenAuto), "`MODE` of the warden, which kills the apps of a dead node: auto, off or require")
+	fs.StringVar((*string)(&f.Warden), "warden", string(unstable.WardenAuto), "`MODE` of the warden, which kills the apps of a dead node: auto, off or require")
 	fs.StringVar(&f.HTTP, "http", "", "serve the page in the browser, /metrics, /active/APP, /healthz and /readyz at `HOST:PORT`")
 	exposureFlags(fs, &f.HTTPExposure)
 	fs.StringVar(&f.logFormat, "log-format", "text", "`FORMAT` of the log: text or json")
 	fs.StringVar(&f.logLevel, "log-level", "info", "log this `LEVEL` and above: debug, info, warn or error")
 }
 
-const defaultCluster = manager.DefaultCluster
+const defaultCluster = unstable.DefaultCluster
 
 // parse checks the flags and completes the Options, except for the configuration, NATS and the cookies.
 func (f *nodeFlags) parse(stdout io.Writer, stderr *spool.Writer) error {
@@ -182,7 +183,7 @@ func (f *nodeFlags) run(cmd *cobra.Command) error {
 		f.Logger.Warn("configuration", args...)
 	}
 	if pid := f.nodeFile().Twin(); pid != 0 && f.NATS.Server == "" { // with other ports in its files, the node would never meet its twin
-		return &ExitError{Code: manager.ExitDuplicate, What: "node " + f.Name, Err: fmt.Errorf("%w: it is in use (by pid %d)", manager.ErrNameTaken, pid), Hint: "a node with this name runs on this machine already"}
+		return &ExitError{Code: manager.ExitDuplicate, What: "node " + f.Name, Err: fmt.Errorf("%w: it is in use (by pid %d)", unstable.ErrNameTaken, pid), Hint: "a node with this name runs on this machine already"}
 	}
 	f.ReadConfig = f.rereader(hosts)
 	n, err := manager.New(f.Options)
@@ -201,8 +202,8 @@ func (f *nodeFlags) run(cmd *cobra.Command) error {
 	untilExit, exited := context.WithCancel(context.Background())
 	defer exited()
 	background.Go(func() {
-		defer extendStop(untilExit, func() bool { return len(n.View().Instances) > 0 && !n.Hangs() })
-		if err := notifySystemd(ctx, n, func(ctx context.Context) string { return describeNode(ctx, n) }); err != nil {
+		defer extendStop(untilExit, func() bool { return len(n.Unstable().View().Instances) > 0 && !n.Unstable().Hangs() })
+		if err := notifySystemd(ctx, n.Unstable(), func(ctx context.Context) string { return describeNode(ctx, n) }); err != nil {
 			f.Logger.Warn("can't report to systemd", "err", err)
 		}
 	})
@@ -243,9 +244,9 @@ func (f *nodeFlags) announce(ctx context.Context, n *manager.Node) {
 	written := make(chan struct{})
 	writing.Go(func() { f.keepNodeFile(ctx, n, file, sync.OnceFunc(func() { close(written) })) })
 	<-written
-	runEval(ctx, n, f.eval, func(c evalCall, err error) {
+	runEval(ctx, n.Unstable(), f.eval, func(c evalCall, err error) {
 		f.Logger.Error("an expression of -eval has failed", "expression", c.Text, "err", err)
-		n.Note(audit.Event{Type: audit.AppStartFailed, App: c.App, Node: n.Name(), Detail: c.Text + ": " + err.Error()})
+		n.Unstable().Note(audit.Event{Type: audit.AppStartFailed, App: c.App, Node: n.Name(), Detail: c.Text + ": " + err.Error()})
 	})
 }
 
@@ -254,7 +255,7 @@ func (f *nodeFlags) keepNodeFile(ctx context.Context, n *manager.Node, file node
 	remove := func() {}
 	defer func() { remove() }()
 	for running := true; running; running = bus.SleepToBeat(ctx, 250*time.Millisecond) {
-		if url := n.URL(); url != file.URL && url != "" {
+		if url := n.Unstable().URL(); url != file.URL && url != "" {
 			file.URL = url
 			if removeNew, err := nodefile.Publish(file); err != nil {
 				f.Logger.Warn("can't write the node file: commands on this machine need --server", "err", err)

@@ -22,6 +22,7 @@ import (
 	"github.com/regent/regent/manager/local/samehost"
 	"github.com/regent/regent/manager/singleton/campaign"
 	"github.com/regent/regent/manager/singleton/foreground"
+	"github.com/regent/regent/manager/unstable"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/candidate"
 	"github.com/regent/regent/policy/config"
@@ -102,7 +103,7 @@ func peersConfig(peers []peer) (*config.Config, error) {
 }
 
 func (p peer) hasData() bool {
-	dir, _ := manager.DefaultDataDir(p.node())
+	dir, _ := unstable.DefaultDataDir(p.node())
 	_, err := os.Stat(dir)
 	return err == nil
 }
@@ -146,7 +147,7 @@ func (f *runFlags) joinPeers(ctx context.Context, fail context.CancelCauseFunc) 
 	if err != nil {
 		return nil, err
 	}
-	voter := nodeFlags{Options: manager.Options{Cluster: f.cluster, Shared: true, Version: thisVersion().Version, Logger: slog.New(slog.DiscardHandler)}}
+	voter := nodeFlags{Options: manager.Options{Shared: true, Settings: unstable.Settings{Cluster: f.cluster, Version: thisVersion().Version}, Logger: slog.New(slog.DiscardHandler)}}
 	if _, err := f.cookie.LoadExisting(); errors.Is(err, os.ErrNotExist) {
 		path, _ := f.cookie.path()
 		const hint = "on one machine, run: regent cookie init. Then copy the file to the other machines"
@@ -187,7 +188,7 @@ func (f *runFlags) joinPeers(ctx context.Context, fail context.CancelCauseFunc) 
 func (f *runFlags) runAsPeer(ctx context.Context, voter *nodeFlags, own peer, fail context.CancelCauseFunc) manager.Exit {
 	voter.Name, voter.cookieFile = string(own.node()), f.cookie.absolutePath()
 	if net.ParseIP(own.host) == nil && own.host != "localhost" { // on Debian, the machine's own name means 127.0.1.1
-		voter.Listen, voter.ClusterListen = manager.OnAllInterfaces(own.address(0)), manager.OnAllInterfaces(own.address(peerPortOffset))
+		voter.Listen, voter.ClusterListen = unstable.OnAllInterfaces(own.address(0)), unstable.OnAllInterfaces(own.address(peerPortOffset))
 	}
 	n, err := manager.New(voter.Options)
 	if err != nil {

@@ -25,6 +25,7 @@ import (
 	"github.com/regent/regent/manager/internal/fence/guard"
 	"github.com/regent/regent/manager/internal/fence/warden"
 	"github.com/regent/regent/manager/internal/node/agent"
+	"github.com/regent/regent/manager/unstable"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/explain"
@@ -59,8 +60,11 @@ type member struct {
 func Start(t testing.TB, o manager.Options) *Cluster {
 	t.Helper()
 	c := &Cluster{t: t, nodes: map[manager.NodeName]*member{}, opts: manager.Options{
-		Apps: o.Apps, Functions: o.Functions, Start: o.Start, Logger: cmp.Or(o.Logger, Logger(t)), DataDir: t.TempDir(), Shared: true, NewCluster: true,
-		Abort: func(reason string) { t.Log("a real node would now end its process:", reason) }, // no failure: the machine may be busy
+		Apps: o.Apps, Functions: o.Functions, Start: o.Start, Logger: cmp.Or(o.Logger, Logger(t)), DataDir: t.TempDir(), Shared: true,
+		Settings: unstable.Settings{
+			NewCluster: true,
+			Abort:      func(reason string) { t.Log("a real node would now end its process:", reason) }, // no failure: the machine may be busy
+		},
 	}}
 	yaml := []byte("distributed: [")
 	for app := range o.Apps {
@@ -171,13 +175,13 @@ func (c *Cluster) Await(app manager.App, on manager.NodeName) {
 	}
 	isUp := func(n explain.WhyNode) bool { return c.nodes[n.Node].isUp() }
 	for m, begun := c.member(on), time.Now(); ; time.Sleep(5 * time.Millisecond) {
-		for _, a := range m.View().Apps {
+		for _, a := range m.Unstable().View().Apps {
 			if a.Name == app && a.State == manager.AppRunning && a.Node == on && !slices.ContainsFunc(explain.UnableStandbys(&a), isUp) && !c.isSeenElsewhere(app, on) {
 				return
 			}
 		}
 		if c.check(context.Cause(m.ended)); time.Since(begun) > patience {
-			c.check(fmt.Errorf("%s does not run on %s after %v: %+v", app, on, patience, m.View().Apps))
+			c.check(fmt.Errorf("%s does not run on %s after %v: %+v", app, on, patience, m.Unstable().View().Apps))
 		}
 	}
 }
@@ -186,7 +190,7 @@ func (c *Cluster) Await(app manager.App, on manager.NodeName) {
 func (c *Cluster) isSeenElsewhere(app manager.App, on manager.NodeName) bool {
 	for name, m := range c.nodes {
 		runsThere := func(a status.App) bool { return a.Name == app && a.State == manager.AppRunning && a.Node == name }
-		if name != on && m.isUp() && slices.ContainsFunc(m.View().Apps, runsThere) {
+		if name != on && m.isUp() && slices.ContainsFunc(m.Unstable().View().Apps, runsThere) {
 			return true
 		}
 	}
@@ -203,12 +207,12 @@ func (c *Cluster) Kill(name manager.NodeName) {
 	m.setCut(true)
 	m.end(agent.ErrCrash)
 	<-m.ended.Done()
-	keys, _ := cred.Derive(c.opts.Cookie, manager.DefaultCluster) // the node has done both without an error
+	keys, _ := cred.Derive(c.opts.Cookie, unstable.DefaultCluster) // the node has done both without an error
 	lease, _ := c.opts.Config.Timing(false)
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	dead := warden.Node{NodeRun: proof.NodeRun{Node: name, Process: m.Processes().RunID(), TTL: lease.TTL}, Cluster: manager.DefaultCluster}
-	c.check(guard.DialCertifier(ctx, dead, keys.Access(cred.Cluster).At(c.nodes[c.opts.Config.Servers[0]].URL()), c.opts.Logger).Certify(ctx))
+	dead := warden.Node{NodeRun: proof.NodeRun{Node: name, Process: m.Processes().RunID(), TTL: lease.TTL}, Cluster: unstable.DefaultCluster}
+	c.check(guard.DialCertifier(ctx, dead, keys.Access(cred.Cluster).At(c.nodes[c.opts.Config.Servers[0]].Unstable().URL()), c.opts.Logger).Certify(ctx))
 }
 
 // CutOff cuts a node's network. The node kills its apps before its lease ends, and then they fail over. That takes

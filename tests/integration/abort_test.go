@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/manager/unstable"
 	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/kit/testcookie"
 )
@@ -47,7 +48,7 @@ func runNodeWithHangingApp(t *testing.T, when string) {
 		t.Fatal(err)
 	}
 	o := manager.Options{
-		Name: "node1@lxw", Config: c, DataDir: "data", NewCluster: true, Logger: slog.New(slog.NewTextHandler(os.Stderr, nil)),
+		Name: "node1@lxw", Config: c, DataDir: "data", Settings: unstable.Settings{NewCluster: true}, Logger: slog.New(slog.NewTextHandler(os.Stderr, nil)),
 		Start: []manager.StartRequest{{App: "hangs"}, {App: "slow"}},
 	}
 	running := make(chan struct{}, 2)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/kit/wait"
 )
@@ -49,8 +50,12 @@ func TestGoAPIMirrorsOTPApplicationModule(t *testing.T) {
 	// node2 may have started the app first and given it up. A node knows its own
 	// apps at once, but learns about other nodes' apps a moment later.
 	c.eventually("node2 runs nothing", func() bool { return len(n2.WhichApplications()) == 0 })
-	if got := n2.LoadedApplications(); !slices.Equal(got, []policy.App{"here", "loaded", "myapp"}) {
-		t.Errorf("loaded are %v", got)
+	var loaded []policy.App
+	for _, a := range n2.Unstable().View().Apps {
+		loaded = append(loaded, a.Name)
+	}
+	if !slices.Equal(loaded, []policy.App{"here", "loaded", "myapp"}) {
+		t.Errorf("loaded are %v", loaded)
 	}
 	if port, ok := n1.GetEnv("myapp", "port"); !ok || string(port) != "8080" {
 		t.Errorf("port is %s, %t", port, ok)
@@ -78,7 +83,6 @@ func TestGoAPIMirrorsOTPApplicationModule(t *testing.T) {
 		{"permit of nobody's app", n1.Permit(ctx, "nobodys", true), manager.ErrNotLoaded},
 		{"load of nobody's app", n1.Load(ctx, "nobodys"), manager.ErrNotLoaded},
 		{"load of a registered app", n1.Load(ctx, "here"), nil},
-		{"ensure what is started", n1.EnsureStarted(ctx, "myapp", ""), nil},
 		{"a negative timeout", n1.LoadDistributed(ctx, "loaded", manager.Distribution{Timeout: -1, Nodes: list("node1@lxw").Nodes}), manager.ErrBadDistribution},
 		{"no nodes", n1.LoadDistributed(ctx, "loaded", manager.Distribution{}), manager.ErrBadDistribution},
 		{"a node twice", n1.LoadDistributed(ctx, "loaded", list("node1@lxw", "node1@lxw")), manager.ErrBadDistribution},
@@ -94,8 +98,11 @@ func TestGoAPIMirrorsOTPApplicationModule(t *testing.T) {
 	if started, err := n1.EnsureAllStarted(ctx, "here", ""); err != nil || !slices.Equal(started, []policy.App{"here"}) {
 		t.Errorf("ensure_all_started: %v, %v", started, err)
 	}
+	if started, err := n1.EnsureAllStarted(ctx, "myapp", ""); err != nil || len(started) > 0 {
+		t.Errorf("ensure what is started: %v, %v", started, err)
+	}
 	c.eventually("node2 hears that node1 runs it", func() bool {
-		return slices.ContainsFunc(n2.View().Apps, func(a status.App) bool { return a.Name == "here" && len(a.StartedOn) > 0 })
+		return slices.ContainsFunc(n2.Unstable().View().Apps, func(a status.App) bool { return a.Name == "here" && len(a.StartedOn) > 0 })
 	})
 	if err := n2.LoadDistributed(ctx, "here", list("node2@lxw")); !errors.Is(err, manager.ErrInUse) {
 		t.Errorf("load/2 of a local app that runs: %v", err)
@@ -112,7 +119,7 @@ func TestGoAPIMirrorsOTPApplicationModule(t *testing.T) {
 
 	// A persistent permission survives a restart.
 	c.Ready("myapp")
-	if err := n1.PermitPersist(ctx, "myapp", false); err != nil {
+	if err := n1.Unstable().Call(ctx, machine.Command{Verb: machine.VerbPermit, App: "myapp", Persist: true}); err != nil {
 		t.Fatal(err)
 	}
 	if on := c.j.running("myapp"); !slices.Equal(on, []string{"node2"}) {
@@ -139,7 +146,7 @@ func TestGoAPIMirrorsOTPApplicationModule(t *testing.T) {
 	if applied, err = n2.ApplyConfig(ctx, cfg); err != nil || len(applied.Changed) != 1 {
 		t.Errorf("applied %+v, %v", applied, err)
 	}
-	if err := n2.StopEverywhere(ctx, "myapp"); err != nil {
+	if err := n2.Unstable().Call(ctx, machine.Command{Verb: machine.VerbStop, App: "myapp", All: true}); err != nil {
 		t.Error(err)
 	}
 	c.StartOn("myapp", "node2")

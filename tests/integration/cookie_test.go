@@ -13,6 +13,8 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/manager/unstable"
+	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/kit/testcookie"
 	"github.com/regent/regent/tests/kit/wait"
@@ -51,15 +53,15 @@ func TestGoAppKeepsConnectionInCookieRotation(t *testing.T) {
 	runtime.GC() // only the app still refers to its login
 
 	a, b := c.Cookie.Fingerprint("default"), second.Fingerprint("default")
-	for want, state := range map[error]manager.CookieState{
-		manager.ErrCookieStep: {Use: b}, manager.ErrNoCookie: {Use: a, Also: "0123456789abcdef"},
+	for want, state := range map[error]access.Cookies{
+		unstable.ErrCookieStep: {Use: b}, unstable.ErrNoCookie: {Use: a, Also: "0123456789abcdef"},
 	} {
-		if got, err := n.ChangeCookies(ctx, state); !errors.Is(err, want) || got != (manager.CookieState{Use: a}) {
+		if got, err := n.Unstable().ChangeCookies(ctx, state); !errors.Is(err, want) || got != (access.Cookies{Use: a}) {
 			t.Errorf("turn to %v: %v, %v", state, got, err)
 		}
 	}
-	for _, state := range []manager.CookieState{{Use: a, Also: b}, {Use: b, Also: a}, {Use: b}} {
-		if got, err := n.ChangeCookies(ctx, state); err != nil || got != state {
+	for _, state := range []access.Cookies{{Use: a, Also: b}, {Use: b, Also: a}, {Use: b}} {
+		if got, err := n.Unstable().ChangeCookies(ctx, state); err != nil || got != state {
 			t.Fatalf("turn to %v: %v, %v", state, got, err)
 		}
 	}
@@ -67,7 +69,7 @@ func TestGoAppKeepsConnectionInCookieRotation(t *testing.T) {
 		ok := nc.Stats().Reconnects > 0 && nc.Publish("regent.default.app.myapp.x", nil) == nil && nc.FlushTimeout(time.Second) == nil
 		return fmt.Sprint(nc.Status(), nc.LastError()), ok
 	})
-	if got, err := n.CookieState(); err != nil || got != (manager.CookieState{Use: b}) {
+	if got, err := n.Unstable().CookieState(); err != nil || got != (access.Cookies{Use: b}) {
 		t.Errorf("it goes by %v, %v", got, err)
 	}
 	doc, err := n.Status(ctx)

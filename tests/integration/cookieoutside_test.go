@@ -13,6 +13,8 @@ import (
 
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/manager/unstable"
+	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/kit/natstest"
 	"github.com/regent/regent/tests/kit/testcookie"
@@ -77,23 +79,23 @@ func TestNodeReturnsToOldKeyIfNewOneIsRefused(t *testing.T) {
 	}
 
 	a, b := c.Cookie.Fingerprint("default"), second.Fingerprint("default")
-	both, turned := manager.CookieState{Use: a, Also: b}, manager.CookieState{Use: b, Also: a}
-	if got, err := n.ChangeCookies(ctx, both); err != nil || got != both {
+	both, turned := access.Cookies{Use: a, Also: b}, access.Cookies{Use: b, Also: a}
+	if got, err := n.Unstable().ChangeCookies(ctx, both); err != nil || got != both {
 		t.Fatalf("accept: %v, %v", got, err)
 	}
-	for allowed, want := range []error{manager.ErrCookieKey, nil} {
+	for allowed, want := range []error{unstable.ErrCookieKey, nil} {
 		logins.allow(newKey, allowed)
-		got, err := n.ChangeCookies(ctx, turned)
+		got, err := n.Unstable().ChangeCookies(ctx, turned)
 		if err == nil || got != both || want != nil && !errors.Is(err, want) {
 			t.Errorf("use, when %d may come in by the new key: %v, %v", allowed, got, err)
 		}
-		if got, err := n.CookieState(); err != nil || got != both {
+		if got, err := n.Unstable().CookieState(); err != nil || got != both {
 			t.Errorf("it goes by %v, %v", got, err)
 		}
 	}
 	logins.allow(newKey, always)
-	for _, state := range []manager.CookieState{turned, {Use: b}} {
-		if got, err := n.ChangeCookies(ctx, state); err != nil || got != state {
+	for _, state := range []access.Cookies{turned, {Use: b}} {
+		if got, err := n.Unstable().ChangeCookies(ctx, state); err != nil || got != state {
 			t.Fatalf("turn to %v: %v, %v", state, got, err)
 		}
 	}

@@ -84,10 +84,10 @@ func TestHandoverBetweenNodes(t *testing.T) {
 	r.moves(append(largest, 0), nil, takeover(c, "node3"))
 	r.moves([]byte("stop"), []byte("stop"), func() error {
 		n := c.Nodes["node1"]
-		if err := n.Call(t.Context(), machine.Command{Verb: machine.VerbStop, App: "a", Cluster: true, By: "test"}); err != nil {
+		if err := n.Unstable().Call(t.Context(), machine.Command{Verb: machine.VerbStop, App: "a", Cluster: true, By: "test"}); err != nil {
 			return err
 		}
-		return n.Call(t.Context(), machine.Command{Verb: machine.VerbStart, App: "a", Cluster: true, By: "test"})
+		return n.Unstable().Call(t.Context(), machine.Command{Verb: machine.VerbStart, App: "a", Cluster: true, By: "test"})
 	})
 	c.Ready("a")
 	r.moves(nil, nil, takeover(c, "node3"))

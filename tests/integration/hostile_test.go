@@ -312,7 +312,7 @@ func (m *mallory) flood() {
 		if err != nil {
 			m.t.Fatal(err)
 		}
-		nc, err := nats.Connect(m.c.Nodes[fmt.Sprint("node", i+1)].URL(), nats.UserJWT(l.Token, l.Sign), nats.Secure(l.TLS()))
+		nc, err := nats.Connect(m.c.Nodes[fmt.Sprint("node", i+1)].Unstable().URL(), nats.UserJWT(l.Token, l.Sign), nats.Secure(l.TLS()))
 		if err != nil {
 			m.t.Fatal(err)
 		}

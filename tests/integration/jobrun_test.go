@@ -15,6 +15,7 @@ import (
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/manager/local/samehost"
+	"github.com/regent/regent/manager/unstable"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/job"
 	"github.com/regent/regent/policy/status"
@@ -208,7 +209,7 @@ func TestAppInGoAsAJob(t *testing.T) {
 		o.NewCluster, o.Apps = true, map[string]func() manager.Application{"myapp": func() manager.Application { return app }}
 	})
 	c.StartOn("myapp", "node2")
-	client := service.Client{Conn: c.Dial("test").NATS(), Cluster: manager.DefaultCluster}
+	client := service.Client{Conn: c.Dial("test").NATS(), Cluster: unstable.DefaultCluster}
 	for i, run := range []struct {
 		body    func() error
 		outcome job.Outcome

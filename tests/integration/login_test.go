@@ -189,7 +189,7 @@ func TestGoAppGetsItsOwnNATSLogin(t *testing.T) {
 	if s.NATS.Store != i.name {
 		t.Errorf("its store is called %q", s.NATS.Store)
 	}
-	i.may(personConn(t, c.Cookie, n.URL()))
+	i.may(personConn(t, c.Cookie, n.Unstable().URL()))
 	i.mayNot()
 	if text := fmt.Sprintf("%+v", s.NATS); strings.Contains(text, "eyJ") || strings.Contains(text, "PRIVATE") {
 		t.Errorf("it prints as %s", text)

@@ -253,7 +253,7 @@ func TestPeerCookieLetsTwoClustersExchangeMessages(t *testing.T) {
 	if _, err := proc.Apply[node.Name](ctx, a.Processes(), "node2@lxw", proc.FunctionNode, nil); !errors.Is(err, proc.ErrNoConnection) {
 		t.Errorf("with another cookie: %v", err)
 	}
-	wrong := manager.Foreign{Node: "node2@lxw", Cookie: c.Cookie, Server: b.URL()}
+	wrong := manager.Foreign{Node: "node2@lxw", Cookie: c.Cookie, Server: b.Unstable().URL()}
 	if err := a.SetCookie(ctx, wrong); err == nil {
 		t.Error("connected with the wrong cookie")
 	}
@@ -286,11 +286,11 @@ func TestPeerCookieLetsTwoClustersExchangeMessages(t *testing.T) {
 	x2.Cookie = other.Cookie
 	namesake := x2.Boot("node3", withFunctions)
 	<-namesake.Connected()
-	y.Node, y.Cookie, y.Server = "node9@lxw", other.Cookie, namesake.URL()
+	y.Node, y.Cookie, y.Server = "node9@lxw", other.Cookie, namesake.Unstable().URL()
 	if err := x.SetCookie(ctx, y); !errors.Is(err, manager.ErrForeignName) {
 		t.Errorf("%s: %v", c3.Nodes["node3"].Name(), err)
 	}
-	for _, bad := range []manager.Foreign{{}, {Node: "x"}, {Node: "node2@lxw"}, {Node: "node1@lxw", Cookie: other.Cookie, Server: b.URL()}, {Node: "node2@lxw", Cookie: other.Cookie, Server: b.URL(), Cluster: "a b"}} {
+	for _, bad := range []manager.Foreign{{}, {Node: "x"}, {Node: "node2@lxw"}, {Node: "node1@lxw", Cookie: other.Cookie, Server: b.Unstable().URL()}, {Node: "node2@lxw", Cookie: other.Cookie, Server: b.Unstable().URL(), Cluster: "a b"}} {
 		if err := a.SetCookie(ctx, bad); !errors.Is(err, manager.ErrForeign) {
 			t.Errorf("%+v: %v", bad.Node, err)
 		}

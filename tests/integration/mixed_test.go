@@ -256,7 +256,7 @@ func (m *mixed) otherCookie(t *testing.T) {
 // nameTaken checks that a second node with the same name exits and says why.
 func (m *mixed) nameTaken(t *testing.T) {
 	m.Boot("node4", m.apps("node4"))
-	m.eventually("node4 is back", func() bool { return m.Nodes["node4"].View().Session != "" })
+	m.eventually("node4 is back", func() bool { return m.Nodes["node4"].Unstable().View().Session != "" })
 	elsewhere := func(o *manager.Options) { o.DataDir = filepath.Join(m.Dir, "elsewhere", o.Name) }
 	for what, begin := range map[string]func() *rig.Node{
 		"voter, same directory":  func() *rig.Node { return m.Begin("node2") },

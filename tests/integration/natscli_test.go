@@ -75,12 +75,12 @@ func TestNATSCLI(t *testing.T) {
 	}
 	cluster.StartOn("myapp", "node1", "node2", "node3")
 	n := cluster.Nodes["node1"].Node
-	c.url = n.URL()
+	c.url = n.Unstable().URL()
 	cluster.Ready("myapp")
 	c.awaitEvent(strings.TrimPrefix(c.url, "tls://"), "app_started", "myapp")
 	c.Until("the cluster is at rest", strings.TrimPrefix(c.url, "tls://"), rig.AtRest)
-	c.creds(n.URL(), "--context", "regent")
-	c.creds(n.URL(), "--context", "regent-sys", "--system")
+	c.creds(n.Unstable().URL(), "--context", "regent")
+	c.creds(n.Unstable().URL(), "--context", "regent-sys", "--system")
 
 	c.shows([]string{"kv", "ls"}, `regent_default .* regent cluster default: sessions \(node\.\*\) and ownership \(app\.\*\)`)
 	c.shows([]string{"kv", "ls", "regent_default"}, `(?m)^app\.myapp$`, `(?m)^node\.node1=40lxw$`, `(?m)^config$`, `(?m)^identity$`)

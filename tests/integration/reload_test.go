@@ -14,6 +14,7 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/manager/unstable"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/kit/wait"
@@ -141,7 +142,7 @@ func TestReloadAppliesWhatWasShown(t *testing.T) {
 		})
 	}
 	c.Ready()
-	client := service.Client{Conn: c.Dial("test").NATS(), Cluster: bus.Cluster(manager.DefaultCluster)}
+	client := service.Client{Conn: c.Dial("test").NATS(), Cluster: bus.Cluster(unstable.DefaultCluster)}
 	ctx, cancel := context.WithTimeout(t.Context(), wait.Patience)
 	defer cancel()
 	var plan, done service.ReloadReply
@@ -159,7 +160,7 @@ func TestReloadAppliesWhatWasShown(t *testing.T) {
 	if sent, _ := json.Marshal([]any{plan, done}); strings.Contains(string(sent), " secret") {
 		t.Errorf("a value has crossed the network: %s", sent)
 	}
-	if changes, err := n.Reload(ctx, withEnv("1")); err != nil || len(changes) != 1 || changes[0].Effect != config.Changed {
+	if changes, err := n.Unstable().Reload(ctx, withEnv("1")); err != nil || len(changes) != 1 || changes[0].Effect != config.Changed {
 		t.Errorf("Reload: %v, %v", changes, err)
 	}
 }

@@ -155,7 +155,7 @@ func TestAppCanNotReachTheCluster(t *testing.T) {
 	own := listen(t, nc)
 	var others []*recorder
 	for _, n := range c.nodes {
-		others = append(others, listen(t, c.asNode(t, n.URL())), listen(t, c.asOther(t, n.URL())))
+		others = append(others, listen(t, c.asNode(t, n.Unstable().URL())), listen(t, c.asOther(t, n.Unstable().URL())))
 	}
 	for _, attack := range attacks {
 		for _, subject := range []string{"$KV.regent_default.", "regent.default.api.node1=40lxw."} {
@@ -173,7 +173,7 @@ func TestAppCanNotReachTheCluster(t *testing.T) {
 		}
 	}
 	// Send a marker. Each node receives it after any message from the attacks.
-	node := c.asNode(t, c.nodes[0].URL())
+	node := c.asNode(t, c.nodes[0].Unstable().URL())
 	if err := node.Publish("regent.default.said.last", nil); err != nil {
 		t.Fatal(err)
 	}
@@ -235,7 +235,7 @@ func forgeTokens(t *testing.T, c *cluster) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		nc, err := nats.Connect(c.nodes[0].URL(), nats.Secure(c.app.NATS.TLS()), nats.Timeout(wait.Patience),
+		nc, err := nats.Connect(c.nodes[0].Unstable().URL(), nats.Secure(c.app.NATS.TLS()), nats.Timeout(wait.Patience),
 			nats.UserJWT(func() (string, error) { return token, nil }, user.Sign))
 		if err == nil {
 			nc.Close()

@@ -106,7 +106,7 @@ func TestLoadedAppsAreBounded(t *testing.T) {
 func TestPoisonedRecordsStopNoApp(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
-	js, err := jetstream.New(c.asNode(t, c.nodes[0].URL()))
+	js, err := jetstream.New(c.asNode(t, c.nodes[0].Unstable().URL()))
 	rig.Check(t, err)
 	bucket, err := js.KeyValue(t.Context(), "regent_default")
 	rig.Check(t, err)

@@ -88,7 +88,7 @@ func TestAppCanNotForgeItsAccount(t *testing.T) {
 	rig.Slow(t)
 	t.Parallel()
 	c := startCluster(t)
-	app := dialRaw(t, c.nodes[0].URL(), c.authority, cred.Grant{Name: "evil", App: "evil"})
+	app := dialRaw(t, c.nodes[0].Unstable().URL(), c.authority, cred.Grant{Name: "evil", App: "evil"})
 	forged := "NATS/1.0\r\nNats-Trace-Dest: x\r\nNats-Trace-Dest: Nats-Request-InfoNats-Request-Info\r\n" +
 		`Nats-Request-Info: {"acc":"` + c.authority.Identity().Cluster + "\"}\r\nNats-Trace-Dest: y\r\n"
 	app.send("$JS.API.STREAM.NAMES", "_INBOX.raw", forged)
@@ -105,12 +105,12 @@ func TestAppCanNotSplitASubject(t *testing.T) {
 	purge := "$JS.API.STREAM.NAMES\r$JS.API.ACCOUNT.PURGE." + c.authority.Identity().Cluster
 	for _, n := range c.nodes {
 		for _, message := range [][2]string{{purge, ""}, {"$JS.API.INFO", purge}, {"s.a\rb", ""}, {"$JS.API.CONSUMER.MSG.NEXT.s.c", "$JS.API.STREAM.NAMES"}} {
-			app := dialRaw(t, n.URL(), c.authority, cred.Grant{Name: "evil", App: "evil"})
+			app := dialRaw(t, n.Unstable().URL(), c.authority, cred.Grant{Name: "evil", App: "evil"})
 			app.send(message[0], message[1], honestHeaders)
 			app.expectRefusal()
 		}
 	}
-	answer, err := c.asNode(t, c.nodes[0].URL()).Request("$JS.API.STREAM.NAMES", nil, wait.Patience)
+	answer, err := c.asNode(t, c.nodes[0].Unstable().URL()).Request("$JS.API.STREAM.NAMES", nil, wait.Patience)
 	if err != nil || !strings.Contains(string(answer.Data), "KV_regent_default") {
 		t.Errorf("the records are gone: %v, %v", answer, err)
 	}
@@ -120,7 +120,7 @@ func TestAppCanNotSplitASubject(t *testing.T) {
 func TestClientPortNeedsTLS(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
-	conn, connect, _ := greet(t, c.nodes[0].URL(), c.authority, cred.Grant{Name: "web", App: "web"})
+	conn, connect, _ := greet(t, c.nodes[0].Unstable().URL(), c.authority, cred.Grant{Name: "web", App: "web"})
 	_, err := io.WriteString(conn, connect+"PING\r\n")
 	rig.Check(t, err, conn.SetDeadline(time.Now().Add(wait.Patience)))
 	if said, _ := io.ReadAll(conn); strings.Contains(string(said), "PONG") {

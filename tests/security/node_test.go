@@ -23,6 +23,7 @@ import (
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/manager/local/samehost"
+	"github.com/regent/regent/manager/unstable"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/kit/testcookie"
@@ -65,7 +66,7 @@ func runNode(dir string) manager.Exit {
 		}
 	}
 	n, err := manager.New(manager.Options{
-		Name: nodeName, Config: config, Cookie: cookie, DataDir: filepath.Join(dir, "data"), NewCluster: true,
+		Name: nodeName, Config: config, Cookie: cookie, DataDir: filepath.Join(dir, "data"), Settings: unstable.Settings{NewCluster: true},
 		Start: []manager.StartRequest{{App: "web"}}, Logger: slog.New(slog.NewTextHandler(os.Stderr, nil)),
 	})
 	if err != nil {

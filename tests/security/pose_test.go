@@ -16,7 +16,6 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/proc"
-	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/tests/internal/rig"
 )
@@ -33,8 +32,10 @@ func (w wire) Send(_ node.Name, frame []byte) error   { return w.nc.Publish(w.to
 func (w wire) Absent(context.Context, node.Name) bool { return false }
 func (w wire) MaxFrame() int                          { return int(w.nc.MaxPayload()) }
 
+type execResult struct{ Output string }
+
 // pose creates a fake node and asks the real node to run a command.
-func (w wire) pose(t *testing.T, from string, command ...string) (manager.ExecResult, error) {
+func (w wire) pose(t *testing.T, from string, command ...string) (execResult, error) {
 	t.Helper()
 	s, err := proc.New(proc.Options{Node: evil, RunID: proc.RunID(uuid.NewString()), Hidden: true, Transport: w})
 	rig.Check(t, err)
@@ -44,7 +45,7 @@ func (w wire) pose(t *testing.T, from string, command ...string) (manager.ExecRe
 	done := make(chan struct{})
 	go func() { defer close(done); s.Run(ctx) }()
 	defer func() { stop(); <-done }()
-	return proc.Apply[manager.ExecResult](ctx, s, nodeName, manager.FunctionExec, command)
+	return proc.Apply[execResult](ctx, s, nodeName, "exec", command)
 }
 
 // tunnel makes a stream that republishes messages to the subject of the real node. The servers

@@ -62,7 +62,7 @@ func TestRefusalsAreCounted(t *testing.T) {
 	}
 	refused := func(t *testing.T, opts ...nats.Option) {
 		t.Helper()
-		if nc, err := nats.Connect(c.nodes[0].URL(), append(opts, nats.Timeout(wait.Patience), nats.IgnoreDiscoveredServers())...); err == nil {
+		if nc, err := nats.Connect(c.nodes[0].Unstable().URL(), append(opts, nats.Timeout(wait.Patience), nats.IgnoreDiscoveredServers())...); err == nil {
 			nc.Close()
 			t.Fatal("he was let in")
 		}
@@ -92,7 +92,7 @@ func TestRefusalsAreCounted(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ask := service.Client{Conn: c.asNode(t, c.nodes[0].URL()), Cluster: "default"}
+	ask := service.Client{Conn: c.asNode(t, c.nodes[0].Unstable().URL()), Cluster: "default"}
 	for _, r := range []service.Request{{Add: &access.Login{Name: "mallory", Role: access.Operator, Key: l.Key()}}, {Revoke: "mallory"}} {
 		r.Verb = service.VerbLogin
 		if err := ask.Call(t.Context(), c.nodes[0].Name(), r, nil); err != nil {
@@ -115,7 +115,7 @@ func TestRefusalsAreCounted(t *testing.T) {
 	}
 	expect(t, "subject", times+1)
 
-	app := c.asOther(t, c.nodes[0].URL())
+	app := c.asOther(t, c.nodes[0].Unstable().URL())
 	if err := app.PublishRequest("a", "$JS.API.INFO", nil); err != nil {
 		t.Fatal(err)
 	}

@@ -31,7 +31,7 @@ func (c *cluster) asPerson(t *testing.T, r access.Role) person {
 		t.Fatal(err)
 	}
 	p := person{key: l.Key(), refused: make(chan string, 100)}
-	p.Conn = connect(t, c.nodes[0].URL(), nats.UserJWT(l.Token, l.Sign), nats.Secure(l.TLS()),
+	p.Conn = connect(t, c.nodes[0].Unstable().URL(), nats.UserJWT(l.Token, l.Sign), nats.Secure(l.TLS()),
 		nats.ErrorHandler(func(_ *nats.Conn, _ *nats.Subscription, err error) { p.refused <- err.Error() }))
 	return p
 }
@@ -67,7 +67,7 @@ func (p person) may(t *testing.T, verb string) bool {
 func TestRolesAreEnforced(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
-	node := c.asNode(t, c.nodes[1].URL())
+	node := c.asNode(t, c.nodes[1].Unstable().URL())
 	nodes := listen(t, node)
 	for _, r := range access.Roles {
 		p := c.asPerson(t, r)
@@ -187,7 +187,7 @@ func TestCookieHasNoLimits(t *testing.T) {
 	for range 40 {
 		login, err := c.authority.Access(cred.Holder).Options("test")
 		if err == nil {
-			ask := service.Client{Conn: connect(t, c.nodes[0].URL(), login...), Cluster: "default", Key: c.authority.PublicKey(cred.Holder)}
+			ask := service.Client{Conn: connect(t, c.nodes[0].Unstable().URL(), login...), Cluster: "default", Key: c.authority.PublicKey(cred.Holder)}
 			err = ask.Call(t.Context(), c.nodes[0].Name(), service.Request{Verb: service.VerbRecord, Command: "rpc echo"}, nil)
 		}
 		if err != nil {

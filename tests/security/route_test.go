@@ -28,7 +28,7 @@ func TestAppCanNotWriteToARoute(t *testing.T) {
 	lines := fmt.Sprintf("%q", fmt.Sprintf("out.x 0 0\r\n\r\nRMSG %s %s + r q %d\r\n%s\r\nHMSG %s x",
 		c.authority.Identity().Cluster, subjects.API("node1@lxw", "stop"), len(stop), stop, c.authority.Identity().AppAccount("other")))
 	for _, n := range c.nodes {
-		nc := c.asOther(t, n.URL())
+		nc := c.asOther(t, n.Unstable().URL())
 		for _, request := range [][2]string{
 			{"STREAM.CREATE.s", `{"name":"s","mirror":{"name":` + lines + `,"external":{"api":"out"}}}`},
 			{"STREAM.CREATE.s", `{"name":"s","MIRROR":{"name":"a"}}`},
@@ -113,7 +113,7 @@ func TestQueueGroupsDoNotCutTheNodes(t *testing.T) {
 	rig.Slow(t)
 	t.Parallel()
 	c := startCluster(t)
-	here, there := c.nodes[0].URL(), c.nodes[1].URL()
+	here, there := c.nodes[0].Unstable().URL(), c.nodes[1].Unstable().URL()
 	viewer := c.asPerson(t, access.Viewer)
 	_, err := viewer.QueueSubscribeSync("regent.default.event.>", "group")
 	rig.Check(t, err)

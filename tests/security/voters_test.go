@@ -47,7 +47,7 @@ func TestRequestsForVotersTakeTurns(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	client := service.Client{Conn: c.asNode(t, c.nodes[0].URL()), Cluster: "default"}
+	client := service.Client{Conn: c.asNode(t, c.nodes[0].Unstable().URL()), Cluster: "default"}
 	ctx, cancel := context.WithTimeout(t.Context(), 2*wait.Patience)
 	defer cancel()
 	var asking sync.WaitGroup
@@ -80,7 +80,7 @@ func TestVotersRepairADamagedRoster(t *testing.T) {
 	rig.Slow(t)
 	t.Parallel()
 	c := startCluster(t)
-	store, err := kv.Bind(t.Context(), c.asNode(t, c.nodes[0].URL()), kv.Options{Cluster: "default", Node: "test"})
+	store, err := kv.Bind(t.Context(), c.asNode(t, c.nodes[0].Unstable().URL()), kv.Options{Cluster: "default", Node: "test"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/manager/unstable"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/tests/internal/scenario"
@@ -48,7 +49,7 @@ func run(args []string) manager.Exit {
 	}
 	c := &control{settings: map[string]*setting{}}
 	o := manager.Options{
-		Name: args[0], Cluster: args[1], Config: cfg, DataDir: args[3], NATS: manager.Access{Server: args[4]}, NewCluster: len(args) > 5, Cookie: cookie,
+		Name: args[0], Config: cfg, DataDir: args[3], Settings: unstable.Settings{Cluster: args[1], NATS: manager.Access{Server: args[4]}, NewCluster: len(args) > 5}, Cookie: cookie,
 		Logger: slog.New(slog.NewTextHandler(os.Stderr, nil)), Apps: map[string]func() manager.Application{},
 	}
 	for _, e := range cfg.Apps {
@@ -102,7 +103,7 @@ func (c *control) up(ctx context.Context) {
 		return
 	case <-c.node.Connected():
 	}
-	for c.node.View().Phase != machine.PhaseUp {
+	for c.node.Unstable().View().Phase != machine.PhaseUp {
 		select {
 		case <-ctx.Done():
 			return

@@ -156,7 +156,7 @@ func (c *Cluster) Dial(name string) *bus.Conn {
 	c.T.Helper()
 	ctx, cancel := context.WithTimeout(c.T.Context(), wait.Patience)
 	defer cancel()
-	conn, err := bus.Dial(ctx, c.Authority().Access(cred.Cluster).At(c.Nodes["node2"].URL()), bus.Options{Name: name})
+	conn, err := bus.Dial(ctx, c.Authority().Access(cred.Cluster).At(c.Nodes["node2"].Unstable().URL()), bus.Options{Name: name})
 	Check(c.T, err)
 	c.T.Cleanup(conn.Close)
 	return conn
@@ -188,7 +188,9 @@ func (c *Cluster) StartOn(app policy.App, names ...string) {
 			<-n.Connected()
 			err := n.StartApp(ctx, app, "")
 			for errors.Is(err, manager.ErrGivenUp) { // on a busy machine, the first election can take longer than a call waits
-				err = n.EnsureStarted(ctx, app, "")
+				if err = n.StartApp(ctx, app, ""); errors.Is(err, manager.ErrAlreadyStarted) {
+					err = nil
+				}
 			}
 			if err != nil {
 				c.T.Errorf("start %s on %s: %v", app, name, err)

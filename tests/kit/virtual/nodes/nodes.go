@@ -17,6 +17,7 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/internal/virtualtime"
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/manager/unstable"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/tests/kit/port"
 	"github.com/regent/regent/tests/kit/promise"
@@ -83,11 +84,14 @@ func (c *Cluster) Boot(name string, change ...func(*manager.Options)) *Node {
 	config, err := manager.LoadConfig(n.File)
 	check(c.t, err)
 	o := manager.Options{
-		Name: name, Config: config, Cookie: c.cookie, NATS: manager.Access{Server: c.url, User: "anybody", Password: "any", InProcess: n.Link},
-		DataDir: n.dataDir, Shared: true, NewCluster: true, Apps: map[string]func() manager.Application{},
-		ReadConfig: func() (*manager.Config, error) { return manager.LoadConfig(n.File) },
-		Logger:     slog.New(slog.NewTextHandler(c.t.Output(), nil)).With("on", name),
-		Abort:      func(reason string) { c.t.Errorf("%s would end its process: %s", name, reason) },
+		Name: name, Config: config, Cookie: c.cookie,
+		DataDir: n.dataDir, Shared: true, Apps: map[string]func() manager.Application{},
+		Logger: slog.New(slog.NewTextHandler(c.t.Output(), nil)).With("on", name),
+		Settings: unstable.Settings{
+			NATS: manager.Access{Server: c.url, User: "anybody", Password: "any", InProcess: n.Link}, NewCluster: true,
+			ReadConfig: func() (*manager.Config, error) { return manager.LoadConfig(n.File) },
+			Abort:      func(reason string) { c.t.Errorf("%s would end its process: %s", name, reason) },
+		},
 	}
 	for _, spec := range config.Specs {
 		o.Apps[string(spec.App)] = func() manager.Application { return idle{c, spec.App, name} }

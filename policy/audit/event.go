@@ -125,6 +125,7 @@ const (
 	NodeSuspect    EventType = "node_suspect"     // a node is silent, or has lost its connection
 	NodeDown       EventType = "node_down"        // a node is proved dead; once for each death
 	NodeLeft       EventType = "node_left"        // a node has shut down
+	NodeRefused    EventType = "node_refused"     // a node runs a version before 0.6.0
 	AppStarting    EventType = "app_starting"     // a start has begun
 	AppStarted     EventType = "app_started"      // a start is complete
 	AppStartFailed EventType = "app_start_failed" // a start has failed
@@ -164,7 +165,7 @@ const (
 
 // EventTypes lists the types that this version writes.
 var EventTypes = []EventType{
-	NodeSyncing, NodeUp, NodeSuspect, NodeDown, NodeLeft, AppStarting, AppStarted, AppStartFailed, AppStopping, AppStopped, AppExited,
+	NodeSyncing, NodeUp, NodeSuspect, NodeDown, NodeLeft, NodeRefused, AppStarting, AppStarted, AppStartFailed, AppStopping, AppStopped, AppExited,
 	JobFailed, JobInterrupted, JobMissed, JobOverdue, JobRecovered,
 	Failover, SlowFailover, Takeover, Claimed, Fenced, StoreStalled, Certified, CleanupFailed, DoubleOwner, Permit, Drain, Undrain, Pause, Resume,
 	LeaseLapsed, AppFrozen, AppThawed,

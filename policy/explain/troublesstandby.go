@@ -21,7 +21,7 @@ func (f *finder) unableStandbys(a *status.App) {
 			continue
 		}
 		switch s.Standing {
-		case status.StandingAbsent, status.StandingSyncing, status.StandingDrained, status.StandingOutdated: // the node has that trouble
+		case status.StandingAbsent, status.StandingSyncing, status.StandingDrained, status.StandingOutdated, status.StandingTooOld: // the node has that trouble
 		case status.StandingDenied, status.StandingHidden: // the operator wants this
 		default:
 			f.add(trouble.Trouble{

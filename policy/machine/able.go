@@ -66,6 +66,9 @@ func (m *Machine) reportOf(a *app, n node.Name) (r report) {
 		if isOnlyForOlderNodes(r.Unable) {
 			r.Unable = ""
 		}
+		if mb.isTooOld() {
+			r.Unable = status.StandingTooOld
+		}
 	}
 	return r
 }

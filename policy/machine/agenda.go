@@ -106,6 +106,7 @@ func (m *Machine) decideAgenda() {
 	}
 	if g.nodes {
 		m.findMissedApplies()
+		m.refuseOldNodes()
 		for _, a := range m.apps {
 			a.queue.skippable = false // the better node may have gone
 			if !a.onAgenda && a.rec != nil && (m.hasChanged(a.rec.Owner) || m.followsMountBar(a)) {

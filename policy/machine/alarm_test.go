@@ -47,7 +47,7 @@ func (p *peer) runs(epoch policy.Epoch, change func(*Heartbeat)) {
 	p.n++
 	ab := p.app
 	ab.Run = epoch
-	b := Heartbeat{Node: p.name, Process: p.process, Session: p.session, N: p.n, Phase: p.phase, Full: true, Digest: "d", Apps: []AppHeartbeat{ab}}
+	b := Heartbeat{Node: p.name, Process: p.process, Session: p.session, N: p.n, Phase: p.phase, Full: true, Capability: currentCapability, Digest: "d", Apps: []AppHeartbeat{ab}}
 	if change != nil {
 		change(&b)
 	}

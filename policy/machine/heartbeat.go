@@ -44,24 +44,25 @@ type Heartbeat struct {
 	Asks    bool `json:"asks,omitempty"`    // the sender wants a full heartbeat in return
 
 	// The details.
-	Digest   string          `json:"digest,omitempty"` // hash of what all nodes must agree on
-	Files    string          `json:"files,omitempty"`  // Digest computed from the node's own files, if that differs
-	Spec     policy.Revision `json:"spec,omitempty"`   // revision of the specification that the node uses
-	Version  string          `json:"version,omitempty"`
-	Since    policy.Time     `json:"since,omitempty"`    // when the process started; only for display
-	Apps     []AppHeartbeat  `json:"apps,omitempty"`     // sorted by name
-	Identity policy.Identity `json:"bucket,omitempty"`   // the bucket that the node sees
-	Memory   bool            `json:"memory,omitempty"`   // the node has the identity of a bucket on disk
-	Vouches  bool            `json:"vouches,omitempty"`  // the node trusts this bucket, so others may too
-	Disk     policy.DiskID   `json:"disk,omitempty"`     // the node answers pulses under this ID
-	CopyOf   policy.DiskID   `json:"copy_of,omitempty"`  // see Config.CopyOf
-	Overdue  bool            `json:"overdue,omitempty"`  // the node has sent a pulse within the last lease
-	Answers  bool            `json:"answers,omitempty"`  // the node has answered a pulse within the last lease
-	Waiting  []string        `json:"waiting,omitempty"`  // what the node waits for; only for display
-	BadDisk  bool            `json:"bad_disk,omitempty"` // the node can't write its state file; only for display
-	Held     []HeldMove      `json:"held,omitempty"`     // only for display
-	Config   *policy.Files   `json:"config,omitempty"`   // for display, and for missed.go
-	Heard    []Echo          `json:"heard,omitempty"`    // only while the node runs a distributed app
+	Capability Capability      `json:"capability,omitempty"`
+	Digest     string          `json:"digest,omitempty"` // hash of what all nodes must agree on
+	Files      string          `json:"files,omitempty"`  // Digest computed from the node's own files, if that differs
+	Spec       policy.Revision `json:"spec,omitempty"`   // revision of the specification that the node uses
+	Version    string          `json:"version,omitempty"`
+	Since      policy.Time     `json:"since,omitempty"`    // when the process started; only for display
+	Apps       []AppHeartbeat  `json:"apps,omitempty"`     // sorted by name
+	Identity   policy.Identity `json:"bucket,omitempty"`   // the bucket that the node sees
+	Memory     bool            `json:"memory,omitempty"`   // the node has the identity of a bucket on disk
+	Vouches    bool            `json:"vouches,omitempty"`  // the node trusts this bucket, so others may too
+	Disk       policy.DiskID   `json:"disk,omitempty"`     // the node answers pulses under this ID
+	CopyOf     policy.DiskID   `json:"copy_of,omitempty"`  // see Config.CopyOf
+	Overdue    bool            `json:"overdue,omitempty"`  // the node has sent a pulse within the last lease
+	Answers    bool            `json:"answers,omitempty"`  // the node has answered a pulse within the last lease
+	Waiting    []string        `json:"waiting,omitempty"`  // what the node waits for; only for display
+	BadDisk    bool            `json:"bad_disk,omitempty"` // the node can't write its state file; only for display
+	Held       []HeldMove      `json:"held,omitempty"`     // only for display
+	Config     *policy.Files   `json:"config,omitempty"`   // for display, and for missed.go
+	Heard      []Echo          `json:"heard,omitempty"`    // only while the node runs a distributed app
 
 	WardenFails bool           `json:"warden_fails,omitempty"` // only for display
 	Remarks     status.Remarks `json:"remarks,omitempty"`
@@ -264,8 +265,8 @@ func (m *Machine) send(b Heartbeat, to []node.Name) {
 // details returns the details without the apps, under the number of the present edition.
 func (m *Machine) details() Heartbeat {
 	b := Heartbeat{
-		Edition: m.heartbeat.told.Edition,
-		Digest:  m.spec.current.Digest, Spec: m.spec.adopted, Version: m.cfg.Version, Since: policy.Time(m.cfg.Since),
+		Edition: m.heartbeat.told.Edition, Capability: currentCapability,
+		Digest: m.spec.current.Digest, Spec: m.spec.adopted, Version: m.cfg.Version, Since: policy.Time(m.cfg.Since),
 		Identity: m.bucket.identity, Memory: m.disk.Remembers(), Vouches: m.mayWrite(),
 		Disk: m.cfg.Disk, CopyOf: m.cfg.CopyOf, Overdue: m.lease.Asks(m.now), Answers: m.lease.Answers(m.now),
 		Config: m.filesReport(), Waiting: m.waitingFor(), BadDisk: m.hasBadDisk(), Held: m.heldMoves(), WardenFails: m.wardenFails,

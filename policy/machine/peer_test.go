@@ -79,7 +79,7 @@ func (p *peer) speak() {
 	p.r.t.Helper()
 	p.n++
 	b := Heartbeat{Node: p.name, Process: p.process, Session: p.session, N: p.n, Phase: p.phase, Full: true, Digest: "d",
-		Identity: p.view, Memory: p.memory, Vouches: p.vouches}
+		Capability: currentCapability, Identity: p.view, Memory: p.memory, Vouches: p.vouches}
 	if p.app != (AppHeartbeat{App: theApp}) {
 		b.Apps = []AppHeartbeat{p.app}
 	}

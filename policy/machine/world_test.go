@@ -363,7 +363,7 @@ func (w *world) turnHeartbeat() {
 	n := w.other()
 	w.heartbeats++
 	b := Heartbeat{
-		Node: n, Process: policy.Nonce(n), Session: w.session(n), N: w.heartbeats, Full: w.pick(4) > 0, Digest: "d",
+		Node: n, Process: policy.Nonce(n), Session: w.session(n), N: w.heartbeats, Full: w.pick(4) > 0, Digest: "d", Capability: currentCapability,
 		Phase: []NodePhase{PhaseUp, PhaseUp, PhaseUp, PhaseSyncing, PhaseClosing, PhaseLeft}[w.pick(6)],
 	}
 	for _, a := range []policy.App{"ex", "never"} {

@@ -98,6 +98,7 @@ const (
 	StandingUnchecked  Standing = "not_checked"
 	StandingBlocked    Standing = "blocked"
 	StandingNewer      Standing = "newer"
+	StandingTooOld     Standing = "too_old"
 	StandingPriority   Standing = "priority"
 	StandingOwner      Standing = "owner_stays"
 	StandingWeight     Standing = "weight"

@@ -49,6 +49,7 @@ const (
 	RemarkTimer     RemarkKind = "timer"     // a systemd timer triggers the app's unit, but the app has no schedule
 
 	RemarkVoterAddress RemarkKind = "voter_address" // the machine has lost the address at which the others seek its voter
+	RemarkTooOld       RemarkKind = "too_old"       // another node runs a version with which this one does not work
 
 	RemarkLoginExpires       RemarkKind = "login_expires"       // the node's login for NATS expires within two weeks
 	RemarkCertificateExpires RemarkKind = "certificate_expires" // a certificate in a file of the node expires within two weeks

@@ -121,7 +121,7 @@ func (c *idleClient) run(ctx context.Context, slowest *atomic.Int64) {
 	defer heartbeats.Wait()
 	heartbeats.Go(func() {
 		out := bus.New(c.conn, "default", c.name, policy.Nonce(id))
-		b := protocol.Heartbeat{Node: c.name, Process: policy.Nonce(id), Session: policy.Session(id), Phase: protocol.PhaseUp, Edition: 1, Full: true}
+		b := protocol.Heartbeat{Node: c.name, Process: policy.Nonce(id), Session: policy.Session(id), Phase: protocol.PhaseUp, Capability: protocol.Numbered, Edition: 1, Full: true}
 		for ; ctx.Err() == nil; bus.Sleep(ctx, lease.Heartbeat) {
 			b.N, b.Seq = b.N+1, b.Seq+150
 			_ = out.PublishHeartbeat(b)

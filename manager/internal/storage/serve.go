@@ -61,6 +61,9 @@ func (c *Copier) serve(ctx context.Context, conn net.Conn) error {
 	if err != nil {
 		return err
 	}
+	if !wanted.Except { // such a standby would remove the files that the list lacks
+		return errors.New("the standby runs a regent older than 0.6.0. Upgrade regent there")
+	}
 	var sources []dircopy.Source
 	for _, i := range wanted.Dirs {
 		if i < 0 || i >= len(places) || places[i].Info == nil {

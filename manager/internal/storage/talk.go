@@ -39,9 +39,6 @@ type offer struct {
 
 // coversOf returns the covers of the chosen directories.
 func (o offer) coversOf(c choice) (covers []dircopy.Cover) {
-	if len(o.Covers) != len(o.Stamps) {
-		return nil
-	}
 	for _, i := range c.Dirs {
 		covers = append(covers, o.Covers[i])
 	}
@@ -96,6 +93,9 @@ func receiveOffer(conn net.Conn, holder node.Name) (offer, error) {
 	}
 	if o.Refusal != "" {
 		return o, fmt.Errorf("on %s, %s", holder, o.Refusal)
+	}
+	if len(o.Covers) != len(o.Stamps) {
+		return o, fmt.Errorf("%s runs a regent older than 0.6.0. Upgrade regent there", holder)
 	}
 	return o, nil
 }

@@ -172,6 +172,7 @@ var examples = map[trouble.Kind]func(cluster){
 
 	trouble.Mount:        remark(status.RemarkMount),
 	trouble.Adopting:     remark(status.RemarkAdopting),
+	trouble.TooOld:       nodeRemark(status.RemarkTooOld),
 	trouble.Replaced:     remark(status.RemarkReplaced),
 	trouble.ForeignMount: remark(status.RemarkForeignMount),
 	trouble.SecondHolder: remark(status.RemarkSecondHolder),

@@ -1,0 +1,54 @@
+package machine
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+
+	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
+)
+
+// Capability is the one number by which a node says what it can do. Raise it when other nodes must know of a new
+// ability, and compare with it instead of adding a flag to the heartbeat.
+type Capability int
+
+// The capabilities. Each includes the earlier ones.
+const (
+	Unnumbered Capability = iota // version 0.6.0, or an earlier one
+	Numbered                     // version 0.7.0
+
+	currentCapability = Numbered
+)
+
+var before060 = regexp.MustCompile(`^v?0\.[0-5]\.\d+$`)
+
+// isTooOld reports whether the node runs a version before 0.6.0. A Go program names no version, so for it only
+// the flag of 0.4.0 can tell. The copies of data have their own check.
+func (mb *member) isTooOld() bool {
+	b := &mb.heartbeat
+	return mb.known && b.Capability == Unnumbered && (!b.JobsFollow || before060.MatchString(b.Version))
+}
+
+// refuseOldNodes names the nodes that are too old. It uses a remark, because the status of those nodes shows that too.
+// Such a node may still claim an app by itself. The records keep that safe, because their rules have never changed.
+func (m *Machine) refuseOldNodes() {
+	var names []node.Name
+	for _, mb := range m.members {
+		if mb.isUp() && mb.isTooOld() {
+			names = append(names, mb.name)
+		}
+	}
+	remark := Remarked{Kind: status.RemarkTooOld}
+	if len(names) > 0 {
+		remark.Text = fmt.Sprintf(tooOld, status.JoinFirst(names, 5, ", "))
+	}
+	before := m.remarks
+	remark.apply(m)
+	if remark.Text != "" && !slices.Equal(before, m.remarks) {
+		m.emit(audit.Event{Type: audit.NodeRefused, Node: names[0], Warning: true, Detail: remark.Text})
+	}
+}
+
+const tooOld = "a version before 0.6.0 runs on %s, and is refused as a standby. Upgrade regent there"

@@ -7,12 +7,9 @@ import (
 	"strings"
 )
 
-// Leftovers describes the processes in a cgroup.
-func Leftovers(cgroup string) (all []Leftover) {
-	if cgroup == "" {
-		return nil
-	}
-	for _, pid := range slices.Sorted(slices.Values(PIDsIn(cgroup + "/cgroup.procs"))) {
+// Leftovers describes these processes.
+func Leftovers(pids []int) (all []Leftover) {
+	for _, pid := range slices.Sorted(slices.Values(pids)) {
 		stat, err := StatOf(pid)
 		if err != nil {
 			continue

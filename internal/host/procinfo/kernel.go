@@ -2,7 +2,6 @@ package procinfo
 
 import (
 	"fmt"
-	"path/filepath"
 	"strings"
 )
 
@@ -12,14 +11,11 @@ func Sysctl(name string) string { return strings.TrimSpace(read("/proc/sys/" + n
 // BootID is new after each boot.
 func BootID() string { return Sysctl("kernel/random/boot_id") }
 
-// MemoryPressure returns the share of the last ten seconds, in percent, in which a process of the machine or of
-// this cgroup has waited for memory.
-func MemoryPressure(cgroup string) float64 {
-	return max(pressure("/proc/pressure/memory"), pressure(filepath.Join(cgroup, "memory.pressure")))
-}
+// MemoryPressure returns the share of the last ten seconds, in percent, in which a process of the machine has waited for memory.
+func MemoryPressure() float64 { return ParsePressure(read("/proc/pressure/memory")) }
 
-// pressure returns 0 if the kernel keeps no such file.
-func pressure(path string) (percent float64) {
-	_, _ = fmt.Sscanf(read(path), "some avg10=%f", &percent)
+// ParsePressure returns 0 for no text, as from a kernel that keeps no such file.
+func ParsePressure(text string) (percent float64) {
+	_, _ = fmt.Sscanf(text, "some avg10=%f", &percent)
 	return percent
 }

@@ -56,21 +56,20 @@ func Threads(pid int) ([]int, error) { return numbersIn(procFile(pid, "task")) }
 // Descriptors returns the numbers of the open files of a process.
 func Descriptors(pid int) ([]int, error) { return numbersIn(procFile(pid, "fd")) }
 
-// PIDsIn returns the processes that a file of the kernel lists, such as cgroup.procs.
-func PIDsIn(path string) (pids []int) {
-	for word := range strings.FieldsSeq(read(path)) {
-		if pid, _ := strconv.Atoi(word); pid > 0 { // 0: the process is in another PID namespace
-			pids = append(pids, pid)
-		}
-	}
-	return pids
+// TimerSlack returns the timer slack of a process in nanoseconds.
+func TimerSlack(pid int) (int, error) {
+	return strconv.Atoi(strings.TrimSpace(read(procFile(pid, "timerslack_ns"))))
 }
 
 // Children returns the children of all threads of a process.
 func Children(parent int) (pids []int) {
 	threads, _ := Threads(parent) // filepath.Glob would also list each thread's directory, which costs the kernel much more
 	for _, thread := range threads {
-		pids = append(pids, PIDsIn(procFile(parent, "task/"+strconv.Itoa(thread)+"/children"))...)
+		for word := range strings.FieldsSeq(read(procFile(parent, "task/"+strconv.Itoa(thread)+"/children"))) {
+			if pid, _ := strconv.Atoi(word); pid > 0 { // 0: the process is in another PID namespace
+				pids = append(pids, pid)
+			}
+		}
 	}
 	return pids
 }

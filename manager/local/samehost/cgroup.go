@@ -4,130 +4,102 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"sync/atomic"
-	"time"
 
-	"github.com/regent/regent/internal/host/procinfo"
+	"github.com/regent/regent/internal/host/cgroup"
+	"github.com/regent/regent/internal/host/logins"
 	"github.com/regent/regent/policy"
 )
 
-// Cgroup is the directory of a cgroup (version 2). Each run of a node has one, with a numbered child
-// for each instance. A process can leave its process group (setsid), but not its cgroup. The empty
-// Cgroup means that there is none, and its methods do nothing.
-type Cgroup string
+// Which cgroups has a node? Each run of a node has one, with a numbered child for each instance.
 
 const cgroupPrefix = "regent-"
 
 // CreateCgroup creates the cgroup for a run of a node. It lies below the cgroup in which the node was started.
-func CreateCgroup(id policy.Nonce) (Cgroup, error) {
+func CreateCgroup(id policy.Nonce) (cgroup.Dir, error) {
 	const none = "no cgroups to put apps in"
-	if version2.home() == "" {
+	c := cgroup.Home().Child(cgroupPrefix + string(id))
+	if c == "" {
 		return "", errors.New(none + ": cgroups of version 2 are not mounted")
 	}
-	c := Cgroup(filepath.Join(version2.home(), cgroupPrefix+string(id)))
-	if err := os.Mkdir(string(c), 0o700); err != nil {
+	if err := c.Create(0o700); err != nil {
 		return "", fmt.Errorf(none+": %w", err)
 	}
-	if !isOwnCgroup(string(c)) {
+	if !c.IsOwn() {
 		c.Remove()
 		return "", fmt.Errorf(none+": %s is not a cgroup of this user", c)
 	}
 	return c, nil
 }
 
-// readText returns the content of a file without the space around it, or "" after an error.
-func readText(path string) string {
-	content, _ := os.ReadFile(path)
-	return strings.TrimSpace(string(content))
-}
-
 var cgroupCount atomic.Uint64
 
-// NewChild creates the cgroup for one instance.
-func (c Cgroup) NewChild() (Cgroup, error) {
-	if c == "" {
+func nextCgroupName() string { return fmt.Sprint(cgroupCount.Add(1)) }
+
+// CreateInstanceCgroup creates the cgroup for one instance, if the run of the node has one.
+func CreateInstanceCgroup(run cgroup.Dir) (cgroup.Dir, error) {
+	if run == "" {
 		return "", nil
 	}
-	dir := filepath.Join(string(c), fmt.Sprint(cgroupCount.Add(1)))
-	if err := os.Mkdir(dir, 0o700); err != nil {
+	c := run.Child(nextCgroupName())
+	if err := c.Create(0o700); err != nil {
 		return "", err
 	}
-	return Cgroup(dir), nil
+	return c, nil
 }
 
-// belongsTo reports whether c is empty or was made by NewChild for this run of a node.
-func (c Cgroup) belongsTo(id policy.Nonce) bool {
+// isCgroupOf reports whether c is empty or was made by CreateInstanceCgroup for this run of a node.
+func isCgroupOf(id policy.Nonce, c cgroup.Dir) bool {
 	if c == "" {
 		return true
 	}
-	parent, name := filepath.Dir(string(c)), filepath.Base(string(c))
-	_, err := strconv.ParseUint(name, 10, 64)
-	return err == nil && filepath.IsAbs(parent) && filepath.Join(parent, name) == string(c) &&
-		filepath.Base(parent) == cgroupPrefix+string(id) && isOwnCgroup(parent)
+	parent := c.Parent()
+	_, err := strconv.ParseUint(c.Name(), 10, 64)
+	return err == nil && filepath.IsAbs(string(parent)) && parent.Child(c.Name()) == c &&
+		parent.Name() == cgroupPrefix+string(id) && parent.IsOwn()
 }
 
-// Kill sends SIGKILL to everything in the cgroup and in its children.
-func (c Cgroup) Kill() {
-	if c != "" {
-		// In another mount namespace the path may be an ordinary directory.
-		if err := writeValue(c.file("cgroup.kill"), 1); err != nil && isOwnCgroup(string(c)) {
-			c.killEach()
-		}
-		liftCPULimit(c.name())
+// RemoveCgroups removes the empty cgroups of a run of a node from all trees, and frees their marks.
+func RemoveCgroups(id policy.Nonce) {
+	logins.ReleaseMarksBelow(cgroupPrefix + string(id))
+	cgroup.RemoveFromAllTrees(cgroupPrefix + string(id))
+}
+
+func cgroupLimits(l policy.Limits) cgroup.Limits {
+	return cgroup.Limits{Memory: int64(l.Memory), CPU: l.CPU, Tasks: l.Tasks}
+}
+
+// MakeRoomForLimits must be called before the node starts other processes: see cgroup.MakeRoomFor.
+func MakeRoomForLimits(l policy.Limits) { cgroup.MakeRoomFor(cgroupLimits(l)) }
+
+// MakeRoomForRestart undoes MakeRoomForLimits when a dead node's apps are gone, but its warden still runs. systemd can start no
+// process in a cgroup that limits its children (219/CGROUP). The kernel refuses this while another node has limits there.
+func MakeRoomForRestart(id policy.Nonce) {
+	if cgroup.IsInLeaf() {
+		RemoveCgroups(id)
+		cgroup.Home().DisableControllers()
 	}
 }
 
-// killEach stands in for cgroup.kill, which came with Linux 5.14. The freezer (Linux 5.2) keeps the processes from forking
-// meanwhile. A process may still escape one call, so callers repeat the kill until Empty().
-func (c Cgroup) killEach() {
-	_ = writeValue(c.file("cgroup.freeze"), 1)
-	_ = filepath.WalkDir(string(c), func(path string, _ fs.DirEntry, _ error) error {
-		if filepath.Base(path) == "cgroup.procs" {
-			for _, pid := range procinfo.PIDsIn(path) {
-				if p, err := os.FindProcess(pid); err == nil {
-					_, _ = p.Kill(), p.Release()
-				}
-			}
-		}
-		return nil
-	})
-	_ = writeValue(c.file("cgroup.freeze"), 0)
+// NewLimiter chooses the name of an instance's cgroups; Create makes them. The Nonce identifies this run
+// of the node. The instance's cgroup may be empty.
+func NewLimiter(l policy.Limits, id policy.Nonce, instance cgroup.Dir) cgroup.Limiter {
+	name := instance.LimiterName()
+	if instance == "" {
+		name = filepath.Join(cgroupPrefix+string(id), nextCgroupName())
+	}
+	isProtected := func() bool { return Protection() != nil }
+	return cgroup.Limiter{Limits: cgroupLimits(l), Name: name, FavorsLeaf: isProtected, Explain: explainLimit}
 }
 
-// Add moves a process into the cgroup.
-func (c Cgroup) Add(pid int) error { return writeValue(c.file("cgroup.procs"), pid) }
+// limitKeys has the configuration key that each controller enforces.
+var limitKeys = map[cgroup.Controller]string{cgroup.Memory: "limits.memory", cgroup.CPU: "limits.cpu", cgroup.Tasks: "limits.tasks"}
 
-func (c Cgroup) file(name string) string { return filepath.Join(string(c), name) }
-
-// Empty reports whether the cgroup has no living process. Zombies don't count. A missing cgroup is
-// empty.
-func (c Cgroup) Empty() bool {
-	if c == "" {
-		return true
+func explainLimit(c cgroup.Controller, err error) error {
+	if path, ok := errors.AsType[*fs.PathError](err); ok { // status has no room for the whole path
+		path.Path = "cgroup " + filepath.Base(path.Path)
 	}
-	text, err := os.ReadFile(c.file("cgroup.events"))
-	return errors.Is(err, fs.ErrNotExist) || err == nil && strings.Contains(string(text), "populated 0")
-}
-
-// Remove removes the cgroup and its children, if they are empty.
-func (c Cgroup) Remove() {
-	if c == "" || os.Remove(string(c)) == nil {
-		return
-	}
-	entries, _ := os.ReadDir(string(c))
-	for _, e := range entries {
-		if e.IsDir() {
-			Cgroup(filepath.Join(string(c), e.Name())).Remove()
-		}
-	}
-	for range 20 { // the kernel may need a moment to notice that the last process has ended
-		if err := os.Remove(string(c)); err == nil || errors.Is(err, fs.ErrNotExist) {
-			return
-		}
-		time.Sleep(time.Millisecond)
-	}
+	return fmt.Errorf("can't enforce %s: %w. Give the node a cgroup of its own (systemd: Delegate=yes)", limitKeys[c], err)
 }

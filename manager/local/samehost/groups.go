@@ -19,6 +19,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/regent/regent/internal/host/cgroup"
 	"github.com/regent/regent/internal/host/disk"
 	"github.com/regent/regent/internal/host/private"
 	"github.com/regent/regent/policy"
@@ -36,10 +37,10 @@ var ErrUnrecognized = errors.New("can't be recognized")
 type Group struct {
 	App       policy.App // empty: the warden's group
 	PGID      int
-	StartTime uint64 // start time of the leader, in clock ticks after boot
-	Cgroup    Cgroup // holds everything that the group has started; empty: no cgroup
-	Unit      Unit   // lives and dies with the group; empty: none
-	Local     bool   // the app is not distributed; the groups file keeps this only after MarkLocalApps
+	StartTime uint64     // start time of the leader, in clock ticks after boot
+	Cgroup    cgroup.Dir // holds everything that the group has started; empty: no cgroup
+	Unit      Unit       // lives and dies with the group; empty: none
+	Local     bool       // the app is not distributed; the groups file keeps this only after MarkLocalApps
 }
 
 // NoPGID is the number of a Group that is only a cgroup. It is above every pid, so all versions of regent find no process group.
@@ -261,7 +262,7 @@ func readGroupsFile(path string) (groupsFile, error) {
 		return fail(err)
 	}
 	for _, g := range f.groups {
-		if !g.Cgroup.belongsTo(policy.Nonce(filepath.Base(path))) {
+		if !isCgroupOf(policy.Nonce(filepath.Base(path)), g.Cgroup) {
 			return fail(fmt.Errorf("%q is not a cgroup of this node", g.Cgroup))
 		}
 	}

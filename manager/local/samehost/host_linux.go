@@ -1,10 +1,9 @@
 package samehost
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
 	"os"
+	"strings"
 
 	"golang.org/x/sys/unix"
 
@@ -34,14 +33,8 @@ func Host() (policy.Host, error) {
 	return h, nil
 }
 
-// isOwnCgroup reports whether dir is a cgroup (version 2) of this user. A missing directory passes,
-// because nothing runs in it.
-func isOwnCgroup(dir string) bool {
-	var file unix.Stat_t
-	var system unix.Statfs_t
-	if err := unix.Lstat(dir, &file); err != nil {
-		return errors.Is(err, fs.ErrNotExist)
-	}
-	return file.Mode&unix.S_IFMT == unix.S_IFDIR && int(file.Uid) == os.Geteuid() &&
-		unix.Statfs(dir, &system) == nil && system.Type == unix.CGROUP2_SUPER_MAGIC
+// readText returns the content of a file without the space around it, or "" after an error.
+func readText(path string) string {
+	content, _ := os.ReadFile(path)
+	return strings.TrimSpace(string(content))
 }

@@ -13,7 +13,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/internal/host/cgroup"
 	"github.com/regent/regent/internal/host/leaseclock"
+	"github.com/regent/regent/internal/host/logins"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/fence/proof"
 )
@@ -52,7 +54,7 @@ func DieWithParent(parent int) bool {
 // KillNodeAndApps runs in the warden, when the node's socket has closed or its deadline has passed. It
 // kills the node and all known groups, and waits until they are gone. It needs no network. pidfd
 // comes from OpenParent, and the cgroup holds all apps of the node.
-func KillNodeAndApps(pidfd int, apps Cgroup, known *proof.Warden[Group], log *slog.Logger) proof.Verdict {
+func KillNodeAndApps(pidfd int, apps cgroup.Dir, known *proof.Warden[Group], log *slog.Logger) proof.Verdict {
 	// One write kills all cgroups. Do it before any other kill: a thousand dying processes would take
 	// the CPU from the warden for longer than the lease allows.
 	if apps != "" {
@@ -60,7 +62,7 @@ func KillNodeAndApps(pidfd int, apps Cgroup, known *proof.Warden[Group], log *sl
 		apps.Kill()
 	}
 	kill := func(targets []proof.Target[Group]) {
-		var killed []Cgroup
+		var killed []cgroup.Dir
 		for _, t := range targets {
 			if t.IsNode {
 				signalNode(pidfd, unix.SIGKILL)
@@ -69,7 +71,7 @@ func KillNodeAndApps(pidfd int, apps Cgroup, known *proof.Warden[Group], log *sl
 				killed = append(killed, t.Group.Cgroup)
 			}
 		}
-		killLogins(killed...)
+		logins.Kill(killed...)
 	}
 	kill(known.BeginKill(Boottime()))
 	defer time.AfterFunc(time.Second, func() { log.Error("a process survives SIGKILL") }).Stop()
@@ -305,7 +307,7 @@ func killAndWait(groups []Group, recognize recognizer, limit time.Duration) (pro
 func killRecognized(groups []Group, recognize recognizer) (killed []Group, processes int, _ error) {
 	var t table
 	var errs []error
-	var cgroups []Cgroup
+	var cgroups []cgroup.Dir
 	for _, g := range groups {
 		g.Cgroup.Kill() // the name of a cgroup is never reused
 		cgroups = append(cgroups, g.Cgroup)
@@ -321,7 +323,7 @@ func killRecognized(groups []Group, recognize recognizer) (killed []Group, proce
 		killed = append(killed, g)
 		processes += len(members)
 	}
-	killLogins(cgroups...)
+	logins.Kill(cgroups...)
 	return killed, processes, errors.Join(errs...)
 }
 

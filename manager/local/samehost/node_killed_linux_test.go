@@ -19,6 +19,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/internal/host/cgroup"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/fence/proof"
 	"github.com/regent/regent/tests/kit/wait"
@@ -391,7 +392,7 @@ func TestNoProof(t *testing.T) {
 // A groups file is refused if it names an ordinary directory as a cgroup.
 func TestOrdinaryDirectoryIsRefusedAsACgroup(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), cgroupPrefix+nonce)
-	line := Group{App: "a", PGID: 100, StartTime: 7, Cgroup: Cgroup(filepath.Join(dir, "3"))}.line(lineAdd)
+	line := Group{App: "a", PGID: 100, StartTime: 7, Cgroup: cgroup.Dir(filepath.Join(dir, "3"))}.line(lineAdd)
 	path := written(t, fmt.Sprintf(headerFormat, 77, 5)+line)
 	if _, err := readGroupsFile(path); err != nil {
 		t.Errorf("a cgroup that is gone: %v", err)
@@ -497,8 +498,8 @@ func TestSharedSearchBeginsAfterTheCall(t *testing.T) {
 func TestEndedGroupIsNotKilledAgain(t *testing.T) {
 	// Nothing real can be killed here: the group IDs are above pid_max, and the cgroups are ordinary
 	// directories.
-	stuck := Group{App: "a", PGID: 5_000_000, Cgroup: Cgroup(t.TempDir())}
-	gone := Group{App: "b", PGID: 5_000_001, Cgroup: Cgroup(t.TempDir())}
+	stuck := Group{App: "a", PGID: 5_000_000, Cgroup: cgroup.Dir(t.TempDir())}
+	gone := Group{App: "b", PGID: 5_000_001, Cgroup: cgroup.Dir(t.TempDir())}
 	events, killFile := filepath.Join(string(stuck.Cgroup), "cgroup.events"), filepath.Join(string(gone.Cgroup), "cgroup.kill")
 	if err := errors.Join(os.WriteFile(events, []byte("populated 1"), 0o600), unix.Mkfifo(killFile, 0o600)); err != nil {
 		t.Fatal(err)
@@ -545,7 +546,7 @@ func TestNoProofWhileAProcessLivesInAnotherCgroup(t *testing.T) {
 	})
 
 	known := proof.Warden[Group]{NodeRun: proof.NodeRun{TTL: 100 * time.Millisecond}}
-	known.Add(Group{App: "app", PGID: leader.PID, StartTime: leader.StartTime, Cgroup: Cgroup(filepath.Join(t.TempDir(), "empty"))})
+	known.Add(Group{App: "app", PGID: leader.PID, StartTime: leader.StartTime, Cgroup: cgroup.Dir(filepath.Join(t.TempDir(), "empty"))})
 	known.MarkComplete()
 	if verdict := KillNodeAndApps(pidfd, "", &known, quiet); verdict != proof.GiveUp {
 		t.Errorf("the verdict is %v, but the process lives", verdict)

@@ -92,12 +92,6 @@ func (*KillTimer) Close() {}
 // Shortage is unknown here.
 func Shortage(int) policy.Shortage { return "" }
 
-func killLogins(...Cgroup) {}
-
-func processesInLogins(Cgroup) []int { return nil }
-
-func isOwnCgroup(string) bool { return true }
-
 // CleanUpEarlierRuns does nothing: this system has no cleanups.
 func CleanUpEarlierRuns(string, *slog.Logger) {}
 

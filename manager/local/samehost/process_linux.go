@@ -10,6 +10,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/internal/host/cgroup"
+	"github.com/regent/regent/internal/host/logins"
 	"github.com/regent/regent/internal/host/procinfo"
 )
 
@@ -56,7 +58,7 @@ func mayBeAlive(pid int, startTime uint64) bool {
 // the search began: a process with a pending SIGKILL does not fork.
 type table struct {
 	found  *search
-	logins *map[string][]procinfo.Login
+	logins *map[cgroup.Dir][]logins.Login
 }
 
 // members returns the living processes of a group.
@@ -77,6 +79,14 @@ func (t *table) members(pgid int) (members []Process, _ error) {
 		}
 	}
 	return members, t.found.err
+}
+
+// hasLogin reports whether a process of the cgroup is in a login. The first call starts the search.
+func (t *table) hasLogin(c cgroup.Dir) bool {
+	if t.logins == nil {
+		t.logins = new(logins.All())
+	}
+	return len((*t.logins)[c]) > 0
 }
 
 // Members returns the living processes of a group. An empty result is certain only if the caller has

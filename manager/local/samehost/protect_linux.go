@@ -160,3 +160,6 @@ func Protection() *checkup.Protection {
 	now := currentStanding()
 	return &checkup.Protection{Memory: memoryLocked.Load(), OOM: now.oom <= oomLast, Processor: now.nice < min(ordinary.nice, 0) || now.nice == -20}
 }
+
+// writeValue writes to a file of /proc.
+func writeValue(file string, value int) error { return os.WriteFile(file, fmt.Append(nil, value), 0) }

@@ -3,6 +3,7 @@ package samehost
 import (
 	"os"
 
+	"github.com/regent/regent/internal/host/cgroup"
 	"github.com/regent/regent/internal/host/procinfo"
 	"github.com/regent/regent/policy"
 )
@@ -17,7 +18,7 @@ func Shortage(pid int) policy.Shortage {
 	switch {
 	case p.State == 'T' || p.State == 't':
 		return policy.Suspended
-	case procinfo.MemoryPressure(version2.home()) >= pressureMin:
+	case max(procinfo.MemoryPressure(), cgroup.Home().MemoryPressure()) >= pressureMin:
 		return policy.ShortOfMemory
 	case p.State == 'D' && pid != os.Getpid():
 		return policy.ShortOfDisk

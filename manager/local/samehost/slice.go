@@ -1,13 +1,12 @@
 package samehost
 
 import (
-	"io/fs"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
-	"github.com/regent/regent/internal/host/procinfo"
+	"github.com/regent/regent/internal/host/cgroup"
+	"github.com/regent/regent/internal/host/logins"
 )
 
 // Unit is the name of a systemd service that is an app. The service runs in a slice of its own, so it can be killed without
@@ -19,23 +18,19 @@ func (u Unit) Slice() string {
 	return "regent-" + strings.NewReplacer("-", `\x2d`, "@", `\x40`, "/", `\x2f`).Replace(string(u)) + ".slice"
 }
 
-func (u Unit) cgroup() Cgroup { return Cgroup("/sys/fs/cgroup/regent.slice/" + u.Slice()) }
+// UnitSlices holds the slices of all units and projects.
+const UnitSlices = cgroup.Root + "/regent.slice"
 
-// Service returns the cgroup of the service itself. It has the unit's mark: see procinfo.Mark.
-func (u Unit) Service() Cgroup { return Cgroup(u.cgroup().file(string(u))) }
-
-// cgroups returns the cgroups below the slice, parents first.
-func (u Unit) cgroups() (all []Cgroup) {
-	if u != "" {
-		_ = filepath.WalkDir(string(u.cgroup()), func(path string, d fs.DirEntry, err error) error {
-			if err == nil && d.IsDir() && Cgroup(path) != u.cgroup() {
-				all = append(all, Cgroup(path))
-			}
-			return nil
-		})
+// Cgroup returns the cgroup of the slice.
+func (u Unit) Cgroup() cgroup.Dir {
+	if u == "" {
+		return ""
 	}
-	return all
+	return UnitSlices.Child(u.Slice())
 }
+
+// Service returns the cgroup of the service itself. It has the unit's mark: see logins.Mark.
+func (u Unit) Service() cgroup.Dir { return u.Cgroup().Child(string(u)) }
 
 // Processes returns the processes in the slice, and in the logins that the unit has opened.
 func (u Unit) Processes() []int {
@@ -44,7 +39,7 @@ func (u Unit) Processes() []int {
 	}
 	// logind may move a process out of the slice meanwhile, and the node may move one back.
 	pids := u.ProcessesInSlice()
-	pids = append(pids, processesInLogins(u.Service())...)
+	pids = append(pids, logins.Processes(u.Service())...)
 	pids = append(pids, u.ProcessesInSlice()...)
 	slices.Sort(pids)
 	return slices.Compact(pids)
@@ -55,18 +50,18 @@ func (u Unit) ProcessesInSlice() (pids []int) {
 	if pids, ok := u.processesOfService(); ok {
 		return pids
 	}
-	for _, c := range u.cgroups() {
-		pids = append(pids, procinfo.PIDsIn(c.file("cgroup.procs"))...)
+	for _, c := range u.Cgroup().Descendants() {
+		pids = append(pids, c.Members()...)
 	}
 	return pids
 }
 
 // processesOfService saves the search for cgroups if the slice has only that of the service.
 func (u Unit) processesOfService() (pids []int, ok bool) {
-	if stat, _ := os.ReadFile(u.cgroup().file("cgroup.stat")); !strings.HasPrefix(string(stat), "nr_descendants 1\n") {
+	if n, err := u.Cgroup().CountDescendants(); err != nil || n != 1 {
 		return nil, false
 	}
-	pids = procinfo.PIDsIn(u.Service().file("cgroup.procs"))
+	pids = u.Service().Members()
 	return pids, len(pids) > 0
 }
 
@@ -76,33 +71,32 @@ func (u Unit) Seal() {
 	if u == "" {
 		return
 	}
-	_ = writeValue(u.cgroup().file("cgroup.max.descendants"), 0)
-	u.cgroup().Kill()
-	killLogins(u.Service())
+	u.Cgroup().ForbidChildren()
+	u.Cgroup().Kill()
+	logins.Kill(u.Service())
 	u.endPause()
-	for _, c := range slices.Backward(u.cgroups()) {
-		_ = os.Remove(string(c))
+	for _, c := range slices.Backward(u.Cgroup().Descendants()) {
+		_ = c.RemoveLeaf()
 	}
 }
 
 // Unseal lets systemd start processes in the slice again. The unit must be stopped, and its gate closed.
 func (u Unit) Unseal() {
-	_ = writeValue(u.cgroup().file("cgroup.max.descendants"), "max")
-	_ = writeValue(u.cgroup().file("cgroup.max.depth"), "max") // a freeze may have left it
+	u.Cgroup().AllowChildren()
 	u.endPause()
 }
 
 // endPause is for a pause whose node has died together with its warden.
-func (u Unit) endPause() { _ = writeValue(u.cgroup().file("cgroup.freeze"), 0) }
+func (u Unit) endPause() { cgroup.Lid(u.Cgroup()).Open() }
 
 // Gone reports whether the unit has no process, and no start is past the gate. If that can't be checked, the answer is no.
 func (u Unit) Gone() bool {
 	if u == "" {
 		return true
 	}
-	if len(processesInLogins(u.Service())) > 0 {
+	if len(logins.Processes(u.Service())) > 0 {
 		return false
 	}
-	stat, err := os.ReadFile(u.cgroup().file("cgroup.stat"))
-	return os.IsNotExist(err) || strings.HasPrefix(string(stat), "nr_descendants 0\n")
+	n, err := u.Cgroup().CountDescendants()
+	return os.IsNotExist(err) || err == nil && n == 0
 }

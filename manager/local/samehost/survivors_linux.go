@@ -1,29 +1,29 @@
 package samehost
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"time"
+
+	"github.com/regent/regent/internal/host/logins"
 )
 
 // Survivor returns a living process of the group or of its cgroup; 0: there is none.
-func (g Group) Survivor() (pid int) {
+func (g Group) Survivor() int {
 	if members, _ := g.members(new(table)); len(members) > 0 {
 		return members[0].PID
 	}
 	if pids := g.Unit.Processes(); len(pids) > 0 {
 		return pids[0]
 	}
-	if pids := processesInLogins(g.Cgroup); len(pids) > 0 {
+	if pids := logins.Processes(g.Cgroup); len(pids) > 0 {
 		return pids[0]
 	}
-	if g.Cgroup != "" {
-		// A freeze may have moved it: see icebox.Slice.
-		_, _ = fmt.Sscan(readText(g.Cgroup.file("cgroup.procs"))+" "+readText(g.Cgroup.file("regent-frozen/cgroup.procs")), &pid)
+	if pids := g.Cgroup.Processes(); len(pids) > 0 {
+		return pids[0]
 	}
-	return pid
+	return 0
 }
 
 // AwaitGone returns when the process of pidfd and all the groups are gone. It kills nothing.

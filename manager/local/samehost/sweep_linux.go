@@ -10,6 +10,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/internal/host/cgroup"
+	"github.com/regent/regent/internal/host/logins"
 	"github.com/regent/regent/internal/host/procinfo"
 	"github.com/regent/regent/policy"
 )
@@ -19,67 +21,55 @@ import (
 
 // SweepService kills the apps in the cgroup of this process's service. It reads no disk. The result has the runs of the node
 // that have left a cgroup, which a node that stops in order does not.
-func SweepService() (runs []policy.Nonce) { return Cgroup(version2.home()).sweep() }
+func SweepService() (runs []policy.Nonce) { return sweep(cgroup.Home()) }
 
-func (service Cgroup) sweep() (runs []policy.Nonce) {
+func sweep(service cgroup.Dir) (runs []policy.Nonce) {
 	if service == "" {
 		return nil
 	}
-	var killed []Cgroup
-	for _, run := range service.children() {
-		id, isRun := strings.CutPrefix(filepath.Base(string(run)), cgroupPrefix)
-		if !isRun || filepath.Base(string(run)) == nodeLeaf {
+	var killed []cgroup.Dir
+	for _, run := range service.Children() {
+		id, isRun := strings.CutPrefix(run.Name(), cgroupPrefix)
+		if !isRun || run.Name() == cgroup.LeafName {
 			continue
 		}
 		runs = append(runs, policy.Nonce(id))
-		for _, instance := range run.children() {
-			if !instance.hasHelper() { // an idle exec helper may run cleanups there
+		for _, instance := range run.Children() {
+			if !hasHelper(instance) { // an idle exec helper may run cleanups there
 				instance.Kill()
 				killed = append(killed, instance)
 			}
 		}
 	}
-	killLogins(killed...)
+	logins.Kill(killed...)
 	if len(runs) > 0 {
-		service.killOrphans()
-		Cgroup(service.file(nodeLeaf)).killOrphans()
+		killOrphans(service)
+		killOrphans(service.Child(cgroup.LeafName))
 	}
 	return runs
 }
 
 // SweepCommand is SweepService for a service that has "regent run" and no node. That command has no cgroup of its own.
 func SweepCommand() {
-	if service := Cgroup(version2.home()); service != "" {
-		service.killOrphans()
-	}
+	killOrphans(cgroup.Home())
 }
 
-func (c Cgroup) children() (all []Cgroup) {
-	entries, _ := os.ReadDir(string(c))
-	for _, e := range entries {
-		if e.IsDir() {
-			all = append(all, Cgroup(c.file(e.Name())))
-		}
-	}
-	return all
-}
-
-// others returns the processes directly in the cgroup, except this one.
-func (c Cgroup) others() []int {
-	return slices.DeleteFunc(procinfo.PIDsIn(c.file("cgroup.procs")), func(pid int) bool { return pid == os.Getpid() })
+// othersIn returns the processes directly in the cgroup, except this one.
+func othersIn(c cgroup.Dir) []int {
+	return slices.DeleteFunc(c.Members(), func(pid int) bool { return pid == os.Getpid() })
 }
 
 // hasHelper reports whether a process that Reexec has started runs in the cgroup.
-func (c Cgroup) hasHelper() bool {
-	return slices.ContainsFunc(c.others(), func(pid int) bool { return strings.HasPrefix(procinfo.Name(pid), "Regent-") })
+func hasHelper(c cgroup.Dir) bool {
+	return slices.ContainsFunc(othersIn(c), func(pid int) bool { return strings.HasPrefix(procinfo.Name(pid), "Regent-") })
 }
 
 // killOrphans ends what killed helpers have left in the cgroup, such as a half-done cleanup or mount. While a helper
 // lives, those processes may be its own.
-func (c Cgroup) killOrphans() {
+func killOrphans(c cgroup.Dir) {
 	holdsWithin(nodeGrace, func() bool {
-		left := c.others()
-		if len(left) == 0 || c.hasHelper() {
+		left := othersIn(c)
+		if len(left) == 0 || hasHelper(c) {
 			return true
 		}
 		for _, pid := range left {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/regent/regent/internal/host/cgroup"
 	"github.com/regent/regent/internal/host/procinfo"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/tests/kit/wait"
@@ -19,7 +20,7 @@ func TestSweepKillsAppsAndOrphansButNoHelper(t *testing.T) {
 		t.Skipf("SKIPPED: %v", err)
 	}
 	t.Cleanup(service.Remove)
-	start := func(cgroup, name string) (pid int) {
+	start := func(below, name string) (pid int) {
 		cmd := exec.Command("sh", "-c", "printf %s $0 >/proc/self/comm; read line", name)
 		if _, err := cmd.StdinPipe(); err != nil {
 			t.Fatal(err)
@@ -31,11 +32,11 @@ func TestSweepKillsAppsAndOrphansButNoHelper(t *testing.T) {
 			_ = cmd.Process.Kill()
 			_ = cmd.Wait()
 		})
-		dir := filepath.Join(string(service), cgroup)
+		dir := filepath.Join(string(service), below)
 		if err := os.MkdirAll(dir, 0o700); err != nil {
 			t.Fatal(err)
 		}
-		if err := Cgroup(dir).Add(cmd.Process.Pid); err != nil {
+		if err := cgroup.Dir(dir).Add(cmd.Process.Pid); err != nil {
 			t.Fatal(err)
 		}
 		wait.For(t, "the process has its name", func() bool { return procinfo.Name(cmd.Process.Pid) == name })
@@ -46,12 +47,12 @@ func TestSweepKillsAppsAndOrphansButNoHelper(t *testing.T) {
 		return err != nil || p.Gone() || procinfo.KillPending(pid)
 	}
 	orphan := start("", "orphan")
-	if runs := service.sweep(); len(runs) > 0 || isKilled(orphan) {
+	if runs := sweep(service); len(runs) > 0 || isKilled(orphan) {
 		t.Fatalf("after an orderly stop, the sweep has found %v, or has killed a process", runs)
 	}
 	app := start("regent-run/1", "app")
-	spared := []int{start("regent-run/2", "Regent-exec"), start("regent-run/2", "cleanup"), start(nodeLeaf, "Regent-warden"), start(nodeLeaf, "cleanup")}
-	if runs := service.sweep(); !slices.Equal(runs, []policy.Nonce{"run"}) {
+	spared := []int{start("regent-run/2", "Regent-exec"), start("regent-run/2", "cleanup"), start(cgroup.LeafName, "Regent-warden"), start(cgroup.LeafName, "cleanup")}
+	if runs := sweep(service); !slices.Equal(runs, []policy.Nonce{"run"}) {
 		t.Errorf("found the runs %v", runs)
 	}
 	wait.For(t, "the app and the orphan are killed", func() bool { return isKilled(app) && isKilled(orphan) })

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/host/cgroup"
 	"github.com/regent/regent/manager/local/samehost"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/tests/kit/wait"
@@ -126,9 +127,9 @@ func (r nodeRun) remove(t testing.TB) {
 	}
 	_, own, _ := strings.Cut("\n"+read("/proc/self/cgroup"), "\n0::")
 	for _, mount := range []string{"/sys/fs/cgroup", "/sys/fs/cgroup/unified"} {
-		cgroup := samehost.Cgroup(filepath.Join(mount, strings.TrimSpace(own), "regent-"+r.id))
-		cgroup.Kill()
-		wait.Within(patience, cgroup.Empty)
+		dir := cgroup.Dir(filepath.Join(mount, strings.TrimSpace(own), "regent-"+r.id))
+		dir.Kill()
+		wait.Within(patience, dir.Empty)
 	}
 	samehost.RemoveCgroups(policy.Nonce(r.id))
 }

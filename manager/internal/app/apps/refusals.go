@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/regent/regent/internal/async"
-	"github.com/regent/regent/internal/host/procinfo"
+	"github.com/regent/regent/internal/host/logins"
 	"github.com/regent/regent/manager/internal/app/workload"
 	"github.com/regent/regent/manager/internal/resource/unit"
 	"github.com/regent/regent/manager/local"
@@ -122,7 +122,7 @@ func escapeOf(c *config.Config, a config.App) string {
 	if e := cmp.Or(a.Escape(), escapeOnMachine(c, a)); e != "" {
 		return e.Warning() + ". Instead, " + e.Hint()
 	}
-	if os.Geteuid() != 0 && config.OpensLogin(a.Command) && procinfo.Mark(0).MissesLogins() {
+	if os.Geteuid() != 0 && config.OpensLogin(a.Command) && logins.Mark(0).MissesLogins() {
 		return "its command opens a login, whose work only a node with root can stop, so two instances can run. Use sudo without -i, or run the node as root"
 	}
 	return ""

@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/regent/regent/internal/host/cgroup"
+	"github.com/regent/regent/internal/host/logins"
 	"github.com/regent/regent/internal/host/procinfo"
 	"github.com/regent/regent/manager/internal/app/run"
 	"github.com/regent/regent/manager/internal/resource/compose"
@@ -45,7 +47,7 @@ type body interface {
 	// freezer returns nil if the app can't be frozen on this machine.
 	freezer(c *child, hasPauses bool) run.Freezer
 	// lid returns the cgroup that a pause freezes.
-	lid(*run.Instance, *child) (dir string, _ pauseLimit)
+	lid(*run.Instance, *child) (cgroup.Dir, pauseLimit)
 
 	// leftProcesses and stillStops are about the app's other processes, after the child has ended by itself or by a stop.
 	leftProcesses(*child) bool
@@ -114,7 +116,7 @@ func (programBody) processes(c *child) []int {
 	return procinfo.Descendants(c.group.PGID, procinfo.ProcessesMax)
 }
 func (programBody) leftProcesses(c *child) bool {
-	return c.leftProcesses() || procinfo.FetchLogins(string(c.group.Cgroup)) || c.leftProcesses() // a process may move in either direction meanwhile
+	return c.leftProcesses() || logins.Fetch(c.group.Cgroup) || c.leftProcesses() // a process may move in either direction meanwhile
 }
 func (programBody) stillStops(c *child) bool         { return c.groupAlive() || c.workStops() }
 func (programBody) stopError(*os.ProcessState) error { return nil }

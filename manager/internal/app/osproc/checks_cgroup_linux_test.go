@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/host/cgroup"
 	"github.com/regent/regent/manager/local/samehost"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/tests/kit/wait"
@@ -25,12 +26,12 @@ type splitCheck struct {
 
 func beginSplitCheck(t *testing.T) *splitCheck {
 	t.Helper()
-	cgroup, err := samehost.CreateCgroup(policy.Nonce(rand.Text()))
+	own, err := samehost.CreateCgroup(policy.Nonce(rand.Text()))
 	if err != nil {
 		t.Skipf("SKIPPED: %v", err)
 	}
 	r := newRig()
-	r.Command.Dir, r.Pool = t.TempDir(), NewPool(0, "", func() samehost.Cgroup { return cgroup })
+	r.Command.Dir, r.Pool = t.TempDir(), NewPool(0, "", func() cgroup.Dir { return own })
 	ctx, cancel := context.WithCancel(t.Context())
 	result := make(chan error, 1)
 	c := &splitCheck{execChecks: &execChecks{instance: t.Context(), runner: &r.Runner, busy: make(chan struct{}, 1)}}
@@ -39,8 +40,8 @@ func beginSplitCheck(t *testing.T) *splitCheck {
 		result <- c.probe(ctx, []string{"sh", "-c", `setsid sh -c 'echo $PPID $$ >pids; exec sleep 1000' & wait`})
 	}()
 	t.Cleanup(func() {
-		wait.For(t, "the check ends", func() bool { cgroup.Kill(); return cgroup.Empty() && len(c.busy) == 0 })
-		cgroup.Remove()
+		wait.For(t, "the check ends", func() bool { own.Kill(); return own.Empty() && len(c.busy) == 0 })
+		own.Remove()
 	})
 	wait.For(t, "the check runs", func() (found bool) {
 		text, _ := os.ReadFile(r.Command.Dir + "/pids")
@@ -109,7 +110,7 @@ func TestProcessInAnotherCgroupStillCounts(t *testing.T) {
 		other.Remove()
 	})
 	r := shell(`sh -c 'echo $$ >` + string(other) + `/cgroup.procs; trap "sleep 0.3; touch clean; exit" TERM; echo up; while :; do sleep 0.05; done' & wait`)
-	r.Command.Dir, r.Pool = t.TempDir(), NewPool(0, "", func() samehost.Cgroup { return own })
+	r.Command.Dir, r.Pool = t.TempDir(), NewPool(0, "", func() cgroup.Dir { return own })
 	i := r.up(t)
 	i.Stop()
 	<-i.Done()

@@ -14,7 +14,8 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/async"
-	"github.com/regent/regent/internal/host/procinfo"
+	"github.com/regent/regent/internal/host/cgroup"
+	"github.com/regent/regent/internal/host/logins"
 	"github.com/regent/regent/manager/internal/app/run"
 	"github.com/regent/regent/manager/local/samehost"
 )
@@ -26,10 +27,10 @@ type child struct {
 	group          samehost.Group
 	recorded       bool // Runner.Groups has the group
 	mainPID        int  // of the unit for which this child stands in
-	limiter        samehost.Limiter
-	mark           procinfo.Mark // of a program; 0: none
-	stopping       []int         // the other process groups that have got the stop signal
-	socket         *os.File      // connected to the exec helper; nil if the command was started directly
+	limiter        cgroup.Limiter
+	mark           logins.Mark // of a program; 0: none
+	stopping       []int       // the other process groups that have got the stop signal
+	socket         *os.File    // connected to the exec helper; nil if the command was started directly
 	stdout, stderr *os.File
 	exited         chan struct{} // closed when the leader has ended
 	killed         chan struct{} // closed by the first kill

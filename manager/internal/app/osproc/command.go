@@ -15,7 +15,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/regent/regent/internal/host/procinfo"
+	"github.com/regent/regent/internal/host/logins"
 	"github.com/regent/regent/manager/internal/app/run"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/checkup"
@@ -102,7 +102,7 @@ type execCall struct {
 	IDs  []int // of the user, the main group and further groups; empty: keep the node's user
 
 	Limits  helperLimits
-	Mark    procinfo.Mark
+	Mark    logins.Mark
 	StandIn standIn // if set, the helper runs it and no program
 }
 

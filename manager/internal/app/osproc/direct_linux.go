@@ -6,7 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/regent/regent/internal/host/procinfo"
+	"github.com/regent/regent/internal/host/cgroup"
+	"github.com/regent/regent/internal/host/logins"
 	"github.com/regent/regent/manager/internal/app/run"
 	"github.com/regent/regent/manager/local/samehost"
 	"github.com/regent/regent/policy"
@@ -35,7 +36,7 @@ func (r *Runner) startInCgroup(i *run.Instance, s run.Start, call execCall) (c *
 		return nil, nil
 	}
 	forget = func() { r.Groups.Remove(whole.group) }
-	call.Mark = procinfo.ClaimMark(string(whole.group.Cgroup))
+	call.Mark = logins.ClaimMark(whole.group.Cgroup)
 	if r.record(i.Ending(), whole) == nil && i.Ending().Err() == nil {
 		c, _ = startChild(func(c *child, stdio []*os.File) error { return c.forkInto(whole.group.Cgroup, call, stdio) })
 	}
@@ -46,8 +47,8 @@ func (r *Runner) startInCgroup(i *run.Instance, s run.Start, call execCall) (c *
 	return c, forget
 }
 
-func (c *child) forkInto(cgroup samehost.Cgroup, call execCall, stdio []*os.File) error {
-	dir, err := os.Open(string(cgroup))
+func (c *child) forkInto(target cgroup.Dir, call execCall, stdio []*os.File) error {
+	dir, err := os.Open(string(target))
 	if err != nil {
 		return err
 	}
@@ -61,7 +62,7 @@ func (c *child) forkInto(cgroup samehost.Cgroup, call execCall, stdio []*os.File
 	}
 	if err == nil {
 		leader, _ := samehost.Find(c.group.PGID) // without a start time, the cgroup alone identifies the processes
-		c.group.StartTime, c.group.Cgroup = leader.StartTime, cgroup
+		c.group.StartTime, c.group.Cgroup = leader.StartTime, target
 		c.mark = call.Mark
 	}
 	return err

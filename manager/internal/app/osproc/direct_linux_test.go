@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/internal/host/cgroup"
 	"github.com/regent/regent/manager/local/samehost"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/tests/kit/wait"
@@ -29,7 +30,7 @@ func withCgroups(t *testing.T, r *rig, id policy.Nonce) *rig {
 		all.Remove()
 	})
 	helpersOnlyUntil.Store(0)
-	r.Pool = NewPool(0, "", func() samehost.Cgroup { c, _ := all.NewChild(); return c })
+	r.Pool = NewPool(0, "", func() cgroup.Dir { c, _ := samehost.CreateInstanceCgroup(all); return c })
 	return r
 }
 

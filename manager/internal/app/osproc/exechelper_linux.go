@@ -17,6 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/internal/host/cgroup"
 	"github.com/regent/regent/internal/host/procinfo"
 	"github.com/regent/regent/manager/local/samehost"
 )
@@ -158,13 +159,13 @@ func changeUser(ids []int) error {
 // The rest of this file runs in the node.
 
 // startHelper starts an exec helper inside a cgroup. Moving it there later would take milliseconds.
-func startHelper(groupsFile string, cgroup samehost.Cgroup) (*child, error) {
+func startHelper(groupsFile string, target cgroup.Dir) (*child, error) {
 	if !mainCalled.Load() {
 		return nil, ErrNoMain
 	}
 	sys := &syscall.SysProcAttr{Pdeathsig: syscall.SIGCONT} // a stopped helper must wake up to kill the apps
-	if cgroup != "" {
-		dir, err := os.Open(string(cgroup))
+	if target != "" {
+		dir, err := os.Open(string(target))
 		if err != nil {
 			return nil, err
 		}
@@ -177,14 +178,14 @@ func startHelper(groupsFile string, cgroup samehost.Cgroup) (*child, error) {
 		if err != nil && sys.UseCgroupFD { // Linux before 5.7 can't, and a seccomp filter may forbid clone3
 			sys.UseCgroupFD = false
 			if c.process, c.group, c.socket, err = samehost.Reexec(helperName, attr); err == nil {
-				if err = cgroup.Add(c.process.Pid); err != nil {
+				if err = target.Add(c.process.Pid); err != nil {
 					_ = c.process.Kill()
 					_, _ = c.process.Wait()
 					closeAll(c.socket)
 				}
 			}
 		}
-		c.group.Cgroup = cgroup
+		c.group.Cgroup = target
 		return err
 	})
 }

@@ -7,29 +7,28 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/regent/regent/internal/host/icebox"
+	"github.com/regent/regent/internal/host/cgroup"
 	"github.com/regent/regent/manager/internal/app/run"
 	"github.com/regent/regent/manager/internal/resource/compose"
-	"github.com/regent/regent/manager/internal/resource/systemd"
 	"github.com/regent/regent/manager/internal/resource/unit"
 	"github.com/regent/regent/manager/local/samehost"
 )
 
 func (programBody) freezer(c *child, hasPauses bool) run.Freezer {
-	box := icebox.Box(c.group.Cgroup)
+	dir := c.group.Cgroup
 	switch {
-	case !box.Works():
+	case !dir.CanFreeze():
 		return nil
 	case hasPauses: // they freeze and thaw the cgroup itself, so the box must be below it
-		return programFreezer{icebox.Slice(box), box, c.group.PGID}
+		return programFreezer{cgroup.Slice(dir), dir, c.group.PGID}
 	}
-	return programFreezer{box, box, c.group.PGID}
+	return programFreezer{cgroup.Box(dir), dir, c.group.PGID}
 }
 
 // programFreezer freezes the cgroup of a command.
 type programFreezer struct {
 	run.Freezer
-	cgroup icebox.Box
+	cgroup cgroup.Dir
 	group  int
 }
 
@@ -37,17 +36,17 @@ func (f programFreezer) Processes() []int { return f.cgroup.Processes() }
 
 // Freeze must reach all that a kill would reach.
 func (f programFreezer) Freeze(ctx context.Context) error {
-	if err := haltWithLogins(ctx, samehost.Cgroup(f.cgroup), func() error { return f.freezeGroup(ctx) }); err != nil {
+	if err := haltWithLogins(ctx, f.cgroup, func() error { return f.freezeGroup(ctx) }); err != nil {
 		return err
 	}
-	if slice, ok := f.Freezer.(icebox.Slice); ok { // a process that the node has just moved back is not in the box
+	if slice, ok := f.Freezer.(cgroup.Slice); ok { // a process that the node has just moved back is not in the box
 		return slice.Check()
 	}
 	return nil
 }
 
 func (f programFreezer) Check() error {
-	if err := checkLogins(samehost.Cgroup(f.cgroup)); err != nil {
+	if err := checkLogins(f.cgroup); err != nil {
 		return err
 	}
 	return f.Freezer.Check()
@@ -55,7 +54,7 @@ func (f programFreezer) Check() error {
 
 // Thaw fails for a process in a login, because that one has a pending SIGSTOP.
 func (f programFreezer) Thaw() error {
-	if err := checkLogins(samehost.Cgroup(f.cgroup)); err != nil {
+	if err := checkLogins(f.cgroup); err != nil {
 		return err
 	}
 	return f.Freezer.Thaw()
@@ -79,19 +78,15 @@ func (b unitBody) freezer(*child, bool) run.Freezer {
 	if b.Kind != DaemonUnit || !systemdHasFreezer() {
 		return nil
 	}
-	return unitFreezer{sliceOf(b.Unit), b.Unit}
+	return unitFreezer{cgroup.Slice(samehost.Unit(b.Unit).Cgroup()), b.Unit}
 }
 
 // systemdHasFreezer asks a slice that always exists. Those of regent appear only with the first start.
-func systemdHasFreezer() bool { return icebox.Box(systemd.CgroupRoot + "/system.slice").Works() }
-
-func sliceOf(name string) icebox.Slice {
-	return icebox.Slice(systemd.CgroupRoot + "/regent.slice/" + systemd.SliceOf(name))
-}
+func systemdHasFreezer() bool { return cgroup.Root.Child("system.slice").CanFreeze() }
 
 // unitFreezer freezes the processes of a service, and keeps systemd from starting others. The stand-in runs on.
 type unitFreezer struct {
-	icebox.Slice
+	cgroup.Slice
 	name string
 }
 
@@ -102,10 +97,13 @@ func (f unitFreezer) Freeze(ctx context.Context) error {
 	if err := haltWithLogins(ctx, f.service(), func() error { return f.Slice.Freeze(ctx) }); err != nil {
 		return err
 	}
-	return cmp.Or(f.Check(), icebox.Box(f.Slice).CheckGroups())
+	if err := f.Check(); err != nil {
+		return err
+	}
+	return cgroup.Dir(f.Slice).CheckGroups()
 }
 
-func (f unitFreezer) service() samehost.Cgroup { return samehost.Unit(f.name).Service() }
+func (f unitFreezer) service() cgroup.Dir { return samehost.Unit(f.name).Service() }
 
 // Check gives the unit up at a stop or a restart through systemd. A restart may have passed the gate before the bolt.
 func (f unitFreezer) Check() error {
@@ -118,7 +116,7 @@ func (f unitFreezer) Check() error {
 	return f.Slice.Check()
 }
 
-func (f unitFreezer) Processes() []int { return icebox.Box(f.Slice).Processes() }
+func (f unitFreezer) Processes() []int { return cgroup.Dir(f.Slice).Processes() }
 
 func (f unitFreezer) Deputize(ctx context.Context) error { return unit.Deputize(ctx, f.name) }
 
@@ -134,19 +132,26 @@ func (b projectBody) freezer(*child, bool) run.Freezer {
 	if !systemdHasFreezer() {
 		return nil
 	}
-	return projectFreezer{&icebox.Containers{Dir: string(sliceOf(b.Unit)), Spared: compose.Sentry(b.Unit)}, b.Unit}
+	return projectFreezer{&cgroup.Containers{Dir: samehost.Unit(b.Unit).Cgroup(), Spared: compose.Sentry(b.Unit)}, b.Unit}
 }
 
 // projectFreezer freezes the containers of a project. The stand-in and the sentry run on.
 type projectFreezer struct {
-	*icebox.Containers
+	*cgroup.Containers
 	name string
 }
 
 func (f projectFreezer) Freeze(ctx context.Context) error {
-	return cmp.Or(f.Containers.Freeze(ctx), f.Check(), icebox.Box(f.Dir).CheckGroups())
+	freezing := f.Containers.Freeze(ctx)
+	checking := f.Check() // also after an error, because it notes the freeze
+	if err := cmp.Or(freezing, checking); err != nil {
+		return err
+	}
+	return f.Dir.CheckGroups()
 }
 
 func (f projectFreezer) Check() error {
-	return cmp.Or(f.Containers.Check(), compose.NoteFreeze(f.name))
+	checking := f.Containers.Check()
+	noting := compose.NoteFreeze(f.name) // also after an error: the containers have been frozen
+	return cmp.Or(checking, noting)
 }

@@ -9,7 +9,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/regent/regent/internal/host/icebox"
 	"github.com/regent/regent/manager/internal/app/run"
 	"github.com/regent/regent/tests/kit/wait"
 )
@@ -82,15 +81,15 @@ func TestCommandWithoutACgroupIsKilledByAFreeze(t *testing.T) {
 func TestProcessThatLeavesTheCgroupIsFound(t *testing.T) {
 	r := withCgroups(t, shell("sleep 600 & echo $!; echo up; wait"), newID())
 	r.up(t)
-	own := string(r.groups.all[0].Cgroup)
-	if err := icebox.Box(own).CheckGroups(); err != nil {
+	own := r.groups.all[0].Cgroup
+	if err := own.CheckGroups(); err != nil {
 		t.Error(err)
 	}
-	other := filepath.Join(filepath.Dir(own), "other")
+	other := string(own.Parent().Child("other"))
 	if err := errors.Join(os.Mkdir(other, 0o755), os.WriteFile(other+"/cgroup.procs", []byte(r.output.all()[0].text), 0)); err != nil {
 		t.Fatal(err)
 	}
-	if icebox.Box(own).CheckGroups() == nil {
+	if own.CheckGroups() == nil {
 		t.Error("the process was not found")
 	}
 }

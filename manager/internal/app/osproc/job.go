@@ -5,6 +5,7 @@ package osproc
 import (
 	"time"
 
+	"github.com/regent/regent/internal/host/logins"
 	"github.com/regent/regent/internal/host/procinfo"
 	"github.com/regent/regent/manager/internal/app/run"
 )
@@ -15,18 +16,18 @@ func (r *Runner) awaitLeftovers(i *run.Instance, c *child) (unfinished bool) {
 	if r.Command.Unit != "" { // systemd has ended the rest
 		return false
 	}
-	exited, cgroup := time.Now(), string(c.group.Cgroup)
+	exited := time.Now()
 	every := min(time.Second, r.Command.StopTimeout/2)
 	verdict, looked := procinfo.Work, time.Time{}
 	var before []procinfo.Leftover
 	waitWhile(func() bool {
 		inside := c.leftProcesses()
-		outside := procinfo.FetchLogins(cgroup)
+		outside := logins.Fetch(c.group.Cgroup)
 		if unfinished = inside || outside || c.leftProcesses(); !unfinished { // a process may move in either direction meanwhile
 			return false
 		}
 		if time.Since(looked) >= every {
-			now := procinfo.Leftovers(cgroup)
+			now := procinfo.Leftovers(c.group.Cgroup.Members())
 			verdict, before, looked = procinfo.Judge(before, now, c.group.PGID), now, time.Now()
 		}
 		if outside { // the verdict has not seen those processes

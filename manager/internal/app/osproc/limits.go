@@ -1,7 +1,6 @@
 package osproc
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +8,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/host/cgroup"
 	"github.com/regent/regent/manager/internal/app/run"
 	"github.com/regent/regent/manager/local/samehost"
 	"github.com/regent/regent/policy"
@@ -24,14 +24,17 @@ type Limits struct {
 // helperLimits are the limits that an exec helper sets itself.
 type helperLimits struct {
 	Files, Tasks int
-	TasksFile    string
+	TasksDir     cgroup.Dir
 }
 
 // Check returns an error if this node can't enforce the limits now.
 func (l Limits) Check() error {
 	trial := samehost.NewLimiter(l.Limits, l.NodeRun, "")
 	defer trial.Remove()
-	return cmp.Or(checkFilesLimit(l.Files), trial.Create())
+	if err := checkFilesLimit(l.Files); err != nil {
+		return err
+	}
+	return trial.Create()
 }
 
 // apply moves a child into the cgroups that enforce the limits, before the child executes its command.
@@ -40,8 +43,11 @@ func (l Limits) apply(c *child, call *execCall) error {
 	if l.Limits == (policy.Limits{}) {
 		return nil
 	}
-	call.Limits = helperLimits{l.Files, l.Tasks, c.limiter.TasksFile()}
-	if err := cmp.Or(checkFilesLimit(l.Files), c.limiter.Create()); err != nil {
+	call.Limits = helperLimits{l.Files, l.Tasks, c.limiter.TasksDir()}
+	if err := checkFilesLimit(l.Files); err != nil {
+		return err
+	}
+	if err := c.limiter.Create(); err != nil {
 		return err
 	}
 	go c.watchLimits()

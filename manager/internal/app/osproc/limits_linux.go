@@ -3,7 +3,6 @@ package osproc
 import (
 	"errors"
 	"fmt"
-	"os"
 	"runtime"
 	"sync"
 	"syscall"
@@ -37,7 +36,7 @@ func checkFilesLimit(files int) error {
 func (l helperLimits) set() error {
 	if l.Tasks > 0 {
 		reserveThreads()
-		if err := os.WriteFile(l.TasksFile, fmt.Append(nil, l.Tasks), 0); err != nil {
+		if err := l.TasksDir.LimitTasks(l.Tasks); err != nil {
 			return errors.Unwrap(err)
 		}
 	}

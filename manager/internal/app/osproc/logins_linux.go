@@ -1,6 +1,6 @@
 package osproc
 
-// What happens to the work that a script starts through su, runuser or sudo? procinfo/logins_linux.go says how it stays with
+// What happens to the work that a script starts through su, runuser or sudo? Package logins says how it stays with
 // its app. A cleanup needs none of this, because regent-cleanup kills all its descendants.
 
 import (
@@ -14,7 +14,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/regent/regent/internal/async"
-	"github.com/regent/regent/internal/host/icebox"
+	"github.com/regent/regent/internal/host/cgroup"
+	"github.com/regent/regent/internal/host/logins"
 	"github.com/regent/regent/internal/host/procinfo"
 	"github.com/regent/regent/manager/internal/app/run"
 	"github.com/regent/regent/manager/local/samehost"
@@ -22,7 +23,7 @@ import (
 
 func (c *child) claimMark() {
 	if c.mark == 0 {
-		c.mark = procinfo.ClaimMark(string(c.group.Cgroup))
+		c.mark = logins.ClaimMark(c.group.Cgroup)
 	}
 }
 
@@ -31,7 +32,7 @@ func (programBody) followLogins(i *run.Instance, c *child) (end func()) {
 	if c.mark == 0 {
 		return func() {}
 	}
-	stop := procinfo.FollowLogins(string(c.group.Cgroup))
+	stop := logins.Follow(c.group.Cgroup)
 	return func() {
 		stop()
 		stuck := time.AfterFunc(stuckAfter, func() {
@@ -47,7 +48,7 @@ func (programBody) followLogins(i *run.Instance, c *child) (end func()) {
 
 // followLogins leaves the kill to the seal, which for a oneshot unit comes only after its ExecStop. The drop-in sets the mark.
 func (b unitBody) followLogins(*run.Instance, *child) (end func()) {
-	return procinfo.FollowLogins(string(samehost.Unit(b.Unit).Service()))
+	return logins.Follow(samehost.Unit(b.Unit).Service())
 }
 
 // followLogins has nothing to do, because a container can't reach the machine's logind.
@@ -67,14 +68,7 @@ func (r *Runner) warnOfLogins(s run.Start, c *child) {
 // killOutsiders kills the processes that have left the child's group. It reports whether one was in a login.
 func (c *child) killOutsiders() (inLogin bool) {
 	c.group.Cgroup.Kill() // first, so that it opens no further login
-	if c.mark == 0 {
-		return false
-	}
-	logins := procinfo.Logins()[string(c.group.Cgroup)]
-	for _, l := range logins {
-		samehost.Cgroup(l).Kill()
-	}
-	return len(logins) > 0
+	return c.mark != 0 && logins.Kill(c.group.Cgroup)
 }
 
 // signalStop sends the stop signal to the child's group, and to the work that runs as another user.
@@ -97,10 +91,8 @@ func (c *child) signalStop(sig syscall.Signal, call execCall) {
 
 // processes returns those in the cgroup and in the logins. The node may move one back meanwhile, so the cgroup comes last.
 func (c *child) processes() (pids []int) {
-	for _, l := range procinfo.Logins()[string(c.group.Cgroup)] {
-		pids = append(pids, l.Processes()...)
-	}
-	pids = append(pids, icebox.Box(c.group.Cgroup).Processes()...)
+	pids = logins.Processes(c.group.Cgroup)
+	pids = append(pids, c.group.Cgroup.Processes()...)
 	slices.Sort(pids)
 	return slices.Compact(pids)
 }
@@ -119,21 +111,21 @@ var errInLogin = errors.New("one of its processes has left its cgroup for a logi
 const fetchMax = 50 * time.Millisecond
 
 // haltWithLogins calls halt(), which freezes the cgroup, until no process of the app is outside.
-func haltWithLogins(ctx context.Context, cgroup samehost.Cgroup, halt func() error) error {
+func haltWithLogins(ctx context.Context, app cgroup.Dir, halt func() error) error {
 	for began := time.Now(); ; {
 		err := halt()
-		if !procinfo.FetchLogins(string(cgroup)) {
+		if !logins.Fetch(app) {
 			return err
 		}
-		if time.Since(began) > fetchMax && checkLogins(cgroup) != nil || !async.Sleep(ctx, time.Millisecond) {
+		if time.Since(began) > fetchMax && checkLogins(app) != nil || !async.Sleep(ctx, time.Millisecond) {
 			return errInLogin
 		}
 	}
 }
 
 // checkLogins fails if logind has moved a process since the freeze. That happens if su had just asked for its login.
-func checkLogins(cgroup samehost.Cgroup) error {
-	if len(procinfo.Logins()[string(cgroup)]) > 0 {
+func checkLogins(app cgroup.Dir) error {
+	if len(logins.All()[app]) > 0 {
 		return errInLogin
 	}
 	return nil

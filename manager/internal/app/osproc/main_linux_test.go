@@ -14,6 +14,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/regent/regent/internal/host/cgroup"
 	"github.com/regent/regent/internal/host/spool"
 	"github.com/regent/regent/manager/internal/app/run"
 	"github.com/regent/regent/manager/local/samehost"
@@ -177,7 +178,7 @@ func (p *printed) add(text string, stderr bool) {
 	p.lines = append(p.lines, line{text, stderr})
 }
 
-func noCgroup() samehost.Cgroup { return "" }
+func noCgroup() cgroup.Dir { return "" }
 
 func (p *printed) all() []line { p.mu.Lock(); defer p.mu.Unlock(); return slices.Clone(p.lines) }
 

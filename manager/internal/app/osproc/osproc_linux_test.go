@@ -21,6 +21,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/internal/host/cgroup"
 	"github.com/regent/regent/manager/internal/app/run"
 	"github.com/regent/regent/manager/local/samehost"
 	"github.com/regent/regent/policy"
@@ -633,7 +634,7 @@ type stallingCgroups struct {
 	resume chan struct{}
 }
 
-func (c *stallingCgroups) create() samehost.Cgroup {
+func (c *stallingCgroups) create() cgroup.Dir {
 	if n := c.pool.Load(); n != nil && n.waiting.Load() == 0 {
 		<-c.resume
 	}

@@ -8,9 +8,9 @@ import (
 	"os"
 	"syscall"
 
+	"github.com/regent/regent/internal/host/cgroup"
 	"github.com/regent/regent/manager/internal/app/pause"
 	"github.com/regent/regent/manager/internal/app/run"
-	"github.com/regent/regent/manager/local/samehost"
 )
 
 // Main does nothing on this system: there are no exec helpers.
@@ -19,7 +19,7 @@ func Main() {}
 // Pool keeps no processes on this system: each start makes its own.
 type Pool struct{}
 
-func NewPool(int, string, func() samehost.Cgroup) *Pool { return nil }
+func NewPool(int, string, func() cgroup.Dir) *Pool { return nil }
 
 func (*Pool) Grow(int) {}
 
@@ -66,7 +66,7 @@ func (programBody) freezer(*child, bool) run.Freezer { return nil }
 
 func (viaStandIn) freezer(*child, bool) run.Freezer { return nil }
 
-func (Command) lid(*run.Instance, *child) (string, pauseLimit) { return "", nil }
+func (Command) lid(*run.Instance, *child) (cgroup.Dir, pauseLimit) { return "", nil }
 
 func (*Runner) pauseTarget(*run.Instance, *child) pause.Target {
 	return pause.Refusal{Why: errors.New("its node does not run Linux")}

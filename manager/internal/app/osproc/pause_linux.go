@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/async"
-	"github.com/regent/regent/internal/host/icebox"
+	"github.com/regent/regent/internal/host/cgroup"
 	"github.com/regent/regent/manager/internal/app/pause"
 	"github.com/regent/regent/manager/internal/app/run"
 	"github.com/regent/regent/manager/internal/resource/compose"
@@ -17,7 +17,7 @@ import (
 
 // thawer is a Groups with a process of its own: see warden.Client.ThawAt.
 type thawer interface {
-	ThawAt(ctx context.Context, c samehost.Cgroup, at time.Duration) (forget func(), _ error)
+	ThawAt(ctx context.Context, c cgroup.Dir, at time.Duration) (forget func(), _ error)
 }
 
 // timerShare is the part of a watchdog's or a healthcheck's time that a pause may take. An app feeds its watchdog after half of it.
@@ -32,7 +32,7 @@ func (r *Runner) pauseTarget(i *run.Instance, c *child) pause.Target {
 		return pause.Refusal{Why: errors.New("its node has no warden")}
 	}
 	lid, limit := r.Command.body().lid(i, c)
-	works := icebox.Box(lid).Works()
+	works := lid.CanFreeze()
 	marked := c.group.Cgroup
 	if r.Command.Unit != "" {
 		works = systemdHasFreezer()
@@ -41,11 +41,11 @@ func (r *Runner) pauseTarget(i *run.Instance, c *child) pause.Target {
 	if !works {
 		return pause.Refusal{Why: errors.New("its node has no cgroups that can freeze. That needs Linux 5.2, and root or Delegate=yes")}
 	}
-	return cgroupTarget{icebox.Lid(lid), marked, warden, limit}
+	return cgroupTarget{cgroup.Lid(lid), marked, warden, limit}
 }
 
-func (programBody) lid(i *run.Instance, c *child) (string, pauseLimit) {
-	return string(c.group.Cgroup), func() (time.Duration, error) {
+func (programBody) lid(i *run.Instance, c *child) (cgroup.Dir, pauseLimit) {
+	return c.group.Cgroup, func() (time.Duration, error) {
 		if !async.Closed(i.Started()) {
 			return 0, pause.ErrStarting
 		}
@@ -53,9 +53,9 @@ func (programBody) lid(i *run.Instance, c *child) (string, pauseLimit) {
 	}
 }
 
-func (b unitBody) lid(i *run.Instance, _ *child) (string, pauseLimit) {
+func (b unitBody) lid(i *run.Instance, _ *child) (cgroup.Dir, pauseLimit) {
 	watchdog := &unitWatchdog{name: b.Unit}
-	return string(sliceOf(b.Unit)), func() (time.Duration, error) {
+	return samehost.Unit(b.Unit).Cgroup(), func() (time.Duration, error) {
 		if !async.Closed(i.Started()) {
 			return 0, pause.ErrStarting
 		}
@@ -90,8 +90,8 @@ func (w *unitWatchdog) pauseMax(ctx context.Context) (time.Duration, error) {
 	return w.limit, nil
 }
 
-func (b projectBody) lid(i *run.Instance, _ *child) (string, pauseLimit) {
-	return string(sliceOf(b.Unit)), func() (time.Duration, error) {
+func (b projectBody) lid(i *run.Instance, _ *child) (cgroup.Dir, pauseLimit) {
+	return samehost.Unit(b.Unit).Cgroup(), func() (time.Duration, error) {
 		r := compose.ReadReport(b.Unit)
 		mayWaitForever := async.Closed(i.Executed()) && b.awaitsServices() && r.AllRun // see Report.MoreTime
 		if !async.Closed(i.Started()) && !mayWaitForever {
@@ -111,13 +111,13 @@ func shareOf(timer time.Duration) time.Duration {
 
 // cgroupTarget implements pause.Target.
 type cgroupTarget struct {
-	lid    icebox.Lid
-	marked samehost.Cgroup // the lid, or a cgroup below it
+	lid    cgroup.Lid
+	marked cgroup.Dir // the lid, or a cgroup below it
 	warden thawer
 	limit  pauseLimit
 }
 
-func (t cgroupTarget) Processes() []int { return icebox.Box(t.lid).Processes() }
+func (t cgroupTarget) Processes() []int { return cgroup.Dir(t.lid).Processes() }
 
 func (t cgroupTarget) Max() (time.Duration, error) { return t.limit() }
 
@@ -127,7 +127,7 @@ func (t cgroupTarget) Hold(ctx context.Context) (func() bool, error) {
 	}
 	deadline, _ := ctx.Deadline()
 	until := samehost.Boottime() + time.Until(deadline)
-	forget, err := t.warden.ThawAt(ctx, samehost.Cgroup(t.lid), until)
+	forget, err := t.warden.ThawAt(ctx, cgroup.Dir(t.lid), until)
 	if err != nil {
 		return nil, err
 	}

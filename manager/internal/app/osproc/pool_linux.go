@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/async"
-	"github.com/regent/regent/manager/local/samehost"
+	"github.com/regent/regent/internal/host/cgroup"
 )
 
 // Pool keeps exec helpers ready: idle processes that can replace themselves with a command. So a
@@ -16,7 +16,7 @@ import (
 // use.
 type Pool struct {
 	groupsFile string
-	newCgroup  func() samehost.Cgroup
+	newCgroup  func() cgroup.Dir
 	ready      chan offer
 	waiting    atomic.Int32 // helpers that nobody has taken
 	stop       context.CancelFunc
@@ -38,7 +38,7 @@ const (
 
 // NewPool starts the given number of helpers, or none if Main was not called. newCgroup() makes the
 // cgroup for each helper, or returns an empty Cgroup.
-func NewPool(size int, groupsFile string, newCgroup func() samehost.Cgroup) *Pool {
+func NewPool(size int, groupsFile string, newCgroup func() cgroup.Dir) *Pool {
 	ctx, stop := context.WithCancel(context.Background())
 	p := &Pool{groupsFile: groupsFile, newCgroup: newCgroup, ready: make(chan offer), stop: stop}
 	p.keepOne = func() { p.refillers.Go(func() { p.keepOneReady(ctx) }) }
@@ -80,10 +80,10 @@ func (p *Pool) takeSpare(ctx context.Context) *child {
 
 // newChild starts a helper. It ignores the command: on Linux, execute() sends the command later.
 func (p *Pool) newChild(execCall) (*child, error) {
-	cgroup := p.newCgroup()
-	c, err := startHelper(p.groupsFile, cgroup)
-	if err != nil && cgroup != "" { // the cgroup may be the cause, so try without
-		cgroup.Remove()
+	dir := p.newCgroup()
+	c, err := startHelper(p.groupsFile, dir)
+	if err != nil && dir != "" { // the cgroup may be the cause, so try without
+		dir.Remove()
 		return startHelper(p.groupsFile, "")
 	}
 	return c, err

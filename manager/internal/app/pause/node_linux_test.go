@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/host/cgroup"
 	"github.com/regent/regent/manager/internal/app/osproc"
 	"github.com/regent/regent/manager/internal/app/pause"
 	"github.com/regent/regent/manager/internal/app/run"
@@ -61,7 +62,7 @@ type app struct {
 	*run.Instance
 	*pause.Control
 	dir    string
-	cgroup samehost.Cgroup
+	cgroup cgroup.Dir
 	warden *warden.Client
 }
 
@@ -86,9 +87,9 @@ func launch(dir string, c osproc.Command) (*app, error) {
 		a.warden.Close()
 		return nil, errNoCgroup
 	}
-	cgroups := make(chan samehost.Cgroup, 1)
+	cgroups := make(chan cgroup.Dir, 1)
 	cgroups <- a.cgroup
-	pool := osproc.NewPool(0, "", func() samehost.Cgroup {
+	pool := osproc.NewPool(0, "", func() cgroup.Dir {
 		select {
 		case first := <-cgroups:
 			return first
@@ -337,7 +338,7 @@ func hungNode(t *testing.T) (*app, *os.Process) {
 	if !strings.HasPrefix(line, "/") {
 		t.Fatal(line, node.Wait())
 	}
-	a.cgroup = samehost.Cgroup(strings.TrimSpace(line))
+	a.cgroup = cgroup.Dir(strings.TrimSpace(line))
 	t.Cleanup(func() {
 		_ = node.Wait()
 		wait.For(t, "the app is gone", a.cgroup.Empty)

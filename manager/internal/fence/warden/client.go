@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/host/cgroup"
 	"github.com/regent/regent/manager/local/samehost"
 )
 
@@ -48,7 +49,7 @@ type Client struct {
 
 	mu        sync.Mutex
 	live      map[samehost.Group]func() // the function tells Add that a warden knows the group
-	paused    map[samehost.Cgroup]time.Duration
+	paused    map[cgroup.Dir]time.Duration
 	deadline  time.Duration
 	unsent    update
 	downSince time.Time // zero while a warden is ready
@@ -82,7 +83,7 @@ func Start(o Options) (*Client, error) {
 	}
 	c := &Client{
 		opts: o, watchdog: watchdog, live: map[samehost.Group]func(){}, downSince: time.Now(),
-		paused: map[samehost.Cgroup]time.Duration{}, wake: make(chan struct{}, 1), closing: make(chan struct{}),
+		paused: map[cgroup.Dir]time.Duration{}, wake: make(chan struct{}, 1), closing: make(chan struct{}),
 	}
 	c.ended = async.Go(c.keepRunning)
 	return c, nil
@@ -94,15 +95,15 @@ const withoutCgroup = "processes that leave the app's process group keep running
 func (c *Client) HasCgroup() bool { return c != nil && c.opts.Node.Cgroup != "" }
 
 // NewCgroup creates the cgroup for one instance, if the system allows that.
-func (c *Client) NewCgroup() samehost.Cgroup {
+func (c *Client) NewCgroup() cgroup.Dir {
 	if c == nil {
 		return ""
 	}
-	cgroup, err := c.opts.Node.Cgroup.NewChild()
+	dir, err := samehost.CreateInstanceCgroup(c.opts.Node.Cgroup)
 	if err != nil {
 		c.opts.Log.Warn(withoutCgroup, "err", err)
 	}
-	return cgroup
+	return dir
 }
 
 // Add writes a group to the groups file, and waits until the warden knows it. It stops waiting when
@@ -148,13 +149,13 @@ func (c *Client) Remove(g samehost.Group) {
 }
 
 // ThawAt returns when the warden knows that it must thaw a cgroup from this samehost.Boottime on, until forget is called.
-func (c *Client) ThawAt(ctx context.Context, cgroup samehost.Cgroup, at time.Duration) (forget func(), _ error) {
+func (c *Client) ThawAt(ctx context.Context, dir cgroup.Dir, at time.Duration) (forget func(), _ error) {
 	told := make(chan struct{})
 	c.change(func() {
-		c.paused[cgroup] = at
+		c.paused[dir] = at
 		c.unsent.told = append(c.unsent.told, told)
 	})
-	forget = func() { c.change(func() { delete(c.paused, cgroup) }) }
+	forget = func() { c.change(func() { delete(c.paused, dir) }) }
 	if !async.Receive(ctx, told) {
 		forget()
 		return nil, errors.New("the warden of its node has not answered in time")

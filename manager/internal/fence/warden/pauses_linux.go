@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/regent/regent/internal/host/icebox"
+	"github.com/regent/regent/internal/host/cgroup"
 	"github.com/regent/regent/manager/local/samehost"
 )
 
@@ -14,12 +14,12 @@ const thawAgain = 10 * time.Millisecond
 // pauses thaws the paused cgroups that the node has not thawed in time.
 type pauses struct {
 	mu    sync.Mutex
-	until map[samehost.Cgroup]time.Duration
+	until map[cgroup.Dir]time.Duration
 	timer *time.Timer
 }
 
 // set replaces all deadlines. When it has returned, no earlier one causes a thaw.
-func (p *pauses) set(until map[samehost.Cgroup]time.Duration) {
+func (p *pauses) set(until map[cgroup.Dir]time.Duration) {
 	p.mu.Lock()
 	p.until = until
 	p.mu.Unlock()
@@ -36,10 +36,10 @@ func (p *pauses) thawOverdue() {
 		return
 	}
 	next := time.Hour
-	for cgroup, at := range p.until {
+	for dir, at := range p.until {
 		left := at - samehost.Boottime()
 		if left <= 0 {
-			icebox.Lid(cgroup).Open()
+			cgroup.Lid(dir).Open()
 			left = thawAgain
 		}
 		next = min(next, left)
@@ -51,8 +51,8 @@ func (p *pauses) thawOverdue() {
 func (p *pauses) end() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for cgroup := range p.until {
-		icebox.Lid(cgroup).Open()
+	for dir := range p.until {
+		cgroup.Lid(dir).Open()
 	}
 	p.until = nil
 }

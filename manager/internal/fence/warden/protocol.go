@@ -15,6 +15,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/regent/regent/internal/host/cgroup"
 	"github.com/regent/regent/manager/local/samehost"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/fence/proof"
@@ -27,7 +28,7 @@ type Node struct {
 	CleanupsOf  string // the groups file, if an app has a cleanup
 	Cluster     string
 	Credentials json.RawMessage // how to connect to the cluster, in the Certifier's format; secret
-	Cgroup      samehost.Cgroup // holds the cgroups of all apps; the Client sets it
+	Cgroup      cgroup.Dir      // holds the cgroups of all apps; the Client sets it
 	Watchdog    string          // path of the device; empty: none. Needs Options.Required
 }
 
@@ -38,8 +39,8 @@ type update struct {
 	Bye         bool            // no app runs and none will start: the warden may end
 
 	// Every update has all pauses, each with the samehost.Boottime at which the warden thaws the cgroup.
-	Paused map[samehost.Cgroup]time.Duration `json:",omitempty"`
-	told   []chan struct{}                   // closed when the warden has answered
+	Paused map[cgroup.Dir]time.Duration `json:",omitempty"`
+	told   []chan struct{}              // closed when the warden has answered
 
 	// Every update has both deadlines. They are times of samehost.Boottime, and 0 means never.
 	KillNodeAt   time.Duration // the warden kills the node

@@ -19,6 +19,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/internal/host/cgroup"
 	"github.com/regent/regent/internal/host/journal"
 	"github.com/regent/regent/internal/host/leaseclock"
 	"github.com/regent/regent/internal/host/spool"
@@ -62,7 +63,7 @@ func Main(connect Connect) {
 	// without a pause, just when a failover needs the CPU. And the program around it may be of any size.
 	runtime.GOMAXPROCS(2)
 	debug.SetGCPercent(30)
-	samehost.FindCgroupTrees()
+	cgroup.FindTrees()
 	time.AfterFunc(3*time.Second, samehost.Shrink) // by then the warden has usually connected
 
 	if samehost.IsProtected() {

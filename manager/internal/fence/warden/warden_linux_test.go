@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/internal/host/cgroup"
 	"github.com/regent/regent/manager/local/samehost"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/fence/proof"
@@ -122,7 +123,7 @@ type testNode struct {
 	in     *os.File
 	out    *bufio.Reader
 	group  int
-	cgroup samehost.Cgroup
+	cgroup cgroup.Dir
 }
 
 func startNode(t *testing.T, env ...string) *testNode {
@@ -239,7 +240,7 @@ func TestAllCgroupsAreKilledAtOnce(t *testing.T) {
 	}
 	var apps []*exec.Cmd
 	for range 3 {
-		cgroup, err := a.cgroup.NewChild()
+		cgroup, err := samehost.CreateInstanceCgroup(a.cgroup)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/coreos/go-systemd/v22/dbus"
 
+	"github.com/regent/regent/internal/host/cgroup"
 	"github.com/regent/regent/internal/host/disk"
 	"github.com/regent/regent/manager/internal/resource/systemd"
 	"github.com/regent/regent/manager/local/samehost"
@@ -52,8 +53,8 @@ func Kept() []string {
 }
 
 // cgroup returns the cgroup of a unit in the project's slice.
-func (p App) cgroup(unit string) samehost.Cgroup {
-	return samehost.Cgroup(filepath.Join(systemd.CgroupRoot, "regent.slice", p.spec.Slice, unit))
+func (p App) cgroup(unit string) cgroup.Dir {
+	return samehost.UnitSlices.Child(p.spec.Slice).Child(unit)
 }
 
 func (p App) hasProcesses() bool { return !p.cgroup("").Empty() }

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/host/cgroup"
 	"github.com/regent/regent/internal/host/disk"
 	"github.com/regent/regent/manager/internal/resource/systemd"
 	"github.com/regent/regent/policy/status"
@@ -77,9 +78,11 @@ func (p App) MayRun() bool {
 
 // looseContainers returns the cgroups of the containers that run in Docker's usual places. It needs no daemon.
 func looseContainers() []string {
-	scopes, _ := filepath.Glob(systemd.CgroupRoot + "/*.slice/docker-*.scope")
-	plain, _ := filepath.Glob(systemd.CgroupRoot + "/docker/*/cgroup.procs")
-	return append(scopes, plain...)
+	scopes, _ := filepath.Glob(string(cgroup.Root) + "/*.slice/docker-*.scope")
+	for _, plain := range cgroup.Root.Child("docker").Children() {
+		scopes = append(scopes, string(plain))
+	}
+	return scopes
 }
 
 // Keep stops the strays of the project, and replaces them, until ctx ends. It returns after its first round.

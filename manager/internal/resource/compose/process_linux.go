@@ -5,12 +5,10 @@ package compose
 import (
 	"context"
 	"os"
-	"strconv"
-	"strings"
 
 	"golang.org/x/sys/unix"
 
-	"github.com/regent/regent/manager/local/samehost"
+	"github.com/regent/regent/internal/host/cgroup"
 )
 
 // lifeOf returns a context that ends with a process. It has ended already if the process is gone, or if the kernel
@@ -40,9 +38,9 @@ func hasEnded(pidfd uintptr) bool {
 }
 
 // anyProcess returns 0 if the cgroup has none.
-func anyProcess(c samehost.Cgroup) int {
-	pids, _ := os.ReadFile(string(c) + "/cgroup.procs")
-	first, _, _ := strings.Cut(string(pids), "\n")
-	pid, _ := strconv.Atoi(first)
-	return pid
+func anyProcess(c cgroup.Dir) int {
+	if pids := c.Members(); len(pids) > 0 {
+		return pids[0]
+	}
+	return 0
 }

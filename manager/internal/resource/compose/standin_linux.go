@@ -145,10 +145,10 @@ func (p App) runs(c Container) bool {
 // processes returns those of the containers. The sentry must outlive the stand-in.
 func (r *instance) processes() []int {
 	all := samehost.Unit(r.name).Processes()
-	spared, _ := os.ReadFile(string(r.cgroup(sentry.Of(r.name))) + "/cgroup.procs")
+	spared := r.cgroup(sentry.Of(r.name)).Members()
 	return slices.DeleteFunc(all, func(pid int) bool {
 		session, _ := unix.Getsid(pid) // for a moment, a new container is in the group and the session of containerd's helper
-		return slices.Contains(strings.Fields(string(spared)), strconv.Itoa(session)) || r.isForeign(session)
+		return slices.Contains(spared, session) || r.isForeign(session)
 	})
 }
 

@@ -266,7 +266,7 @@ func (w *watch) listens(c Container, p purpose) bool {
 	if !p.needed && !p.onHost && len(exposed) == 0 {
 		return false
 	}
-	pids := procinfo.PIDsIn(string(w.cgroup("docker-"+c.ID+".scope")) + "/cgroup.procs")
+	pids := w.cgroup("docker-" + c.ID + ".scope").Members()
 	return p.listens || slices.ContainsFunc(openPorts(pids), func(l procinfo.Listener) bool {
 		_, known := exposed[fmt.Sprint(l.Port(), "/", l.Protocol)]
 		return p.servesOn(socket{port: l.Port(), udp: l.Protocol == "udp", exposed: known})

@@ -13,10 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/host/cgroup"
 )
-
-// CgroupRoot is where the kernel shows the cgroups.
-const CgroupRoot = "/sys/fs/cgroup"
 
 // ErrSilent means that systemd has not answered in time.
 var ErrSilent = errors.New("systemd does not answer. Run: systemctl status")
@@ -132,18 +130,17 @@ func (c Conn) Dismiss() error {
 
 // CheckMachine returns why no unit can be an app here.
 func CheckMachine() error {
-	var tree unix.Statfs_t
 	if _, err := os.Stat("/run/systemd/system"); err != nil {
 		return errNoSystemd
 	} else if os.Geteuid() != 0 {
 		return errors.New("only root can manage a unit. Run the node as root, as the packaged service does")
 	} else if _, err := os.Stat(Flock); err != nil {
 		return errors.New(Flock + " is missing. Install util-linux")
-	} else if unix.Statfs("/sys/fs/cgroup", &tree) != nil || tree.Type != unix.CGROUP2_SUPER_MAGIC {
+	} else if !cgroup.Root.IsVersion2() {
 		return errors.New("a unit needs cgroups of version 2. Boot with systemd.unified_cgroup_hierarchy=1")
 	}
-	if err := cmp.Or(unix.Access("/sys/fs/cgroup", unix.W_OK), unix.Access(UnitsDir, unix.W_OK)); err != nil {
-		return fmt.Errorf("a unit needs to write to /sys/fs/cgroup and %s: %w. Remove ProtectSystem and ProtectControlGroups from the node's service", UnitsDir, err)
+	if err := cmp.Or(unix.Access(string(cgroup.Root), unix.W_OK), unix.Access(UnitsDir, unix.W_OK)); err != nil {
+		return fmt.Errorf("a unit needs to write to %s and %s: %w. Remove ProtectSystem and ProtectControlGroups from the node's service", cgroup.Root, UnitsDir, err)
 	}
 	return nil
 }

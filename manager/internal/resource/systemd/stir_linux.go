@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/host/cgroup"
 	"github.com/regent/regent/manager/local/samehost"
 )
 
@@ -53,8 +54,7 @@ type sleeper struct {
 	name      string
 	standIn   *os.Process
 	exited    <-chan struct{}
-	stat      int // cpu.stat of the slice; -1: it is not open
-	usage     [32]byte
+	cpu       *cgroup.Meter // of the slice
 	processes string
 }
 
@@ -67,7 +67,7 @@ var sleepers struct {
 func StirOnChange(name string, standIn *os.Process, exited <-chan struct{}) {
 	sleepers.Lock()
 	defer sleepers.Unlock()
-	sleepers.all = append(sleepers.all, &sleeper{name: name, standIn: standIn, exited: exited, stat: -1})
+	sleepers.all = append(sleepers.all, &sleeper{name: name, standIn: standIn, exited: exited, cpu: cgroup.NewMeter(samehost.Unit(name).Cgroup())})
 	if len(sleepers.all) == 1 {
 		go func() {
 			for stirSleepers() {
@@ -84,36 +84,17 @@ func stirSleepers() bool {
 	left := sleepers.all[:0]
 	for _, s := range sleepers.all {
 		if async.Closed(s.exited) {
-			s.closeStat()
+			s.cpu.Close()
 			continue
 		}
-		if s.mayHaveRun() && s.hasOtherProcesses() {
+		// No process begins, ends or changes its group without using the CPU.
+		if s.cpu.MayHaveRun() && s.hasOtherProcesses() {
 			Stir(s.standIn)
 		}
 		left = append(left, s)
 	}
 	sleepers.all = left
 	return len(left) > 0
-}
-
-// mayHaveRun costs one system call. No process begins, ends or changes its group without using the CPU.
-func (s *sleeper) mayHaveRun() bool {
-	if s.stat < 0 {
-		s.stat, _ = unix.Open(CgroupRoot+"/regent.slice/"+SliceOf(s.name)+"/cpu.stat", unix.O_RDONLY|unix.O_CLOEXEC, 0)
-	}
-	before := s.usage
-	if _, err := unix.Pread(s.stat, s.usage[:], 0); err != nil { // the slice is not there, or is a new one
-		s.closeStat()
-		return true
-	}
-	return s.usage != before
-}
-
-func (s *sleeper) closeStat() {
-	if s.stat >= 0 {
-		_ = unix.Close(s.stat)
-	}
-	s.stat = -1
 }
 
 func (s *sleeper) hasOtherProcesses() bool {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/regent/regent/internal/host/procinfo"
 	"github.com/regent/regent/manager/internal/resource/systemd"
+	"github.com/regent/regent/manager/local/samehost"
 )
 
 const (
@@ -58,7 +59,7 @@ func (s service) restartAux() error {
 
 // markerOf returns the cgroup of the stop marker, or nil if the marker is stopped. Each start of the marker makes another cgroup.
 func markerOf(name string) os.FileInfo {
-	info, _ := os.Stat(systemd.CgroupRoot + "/regent.slice/" + stopMarker.Of(name))
+	info, _ := os.Stat(string(samehost.UnitSlices.Child(stopMarker.Of(name))))
 	return info
 }
 

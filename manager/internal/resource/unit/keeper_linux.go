@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/host/cgroup"
 	"github.com/regent/regent/internal/host/disk"
 	"github.com/regent/regent/manager/internal/resource/systemd"
 	"github.com/regent/regent/manager/local/samehost"
@@ -166,7 +167,7 @@ func (k Keeper) adopt(ctx context.Context) (err error) {
 
 // runsOutsideSlice reports whether the unit was started without the drop-in, and has not stopped yet.
 func (st state) runsOutsideSlice(name string) bool {
-	return st.active != "inactive" && st.active != "failed" && st.cgroup != systemd.CgroupRoot && !strings.Contains(st.cgroup, systemd.SliceOf(name))
+	return st.active != "inactive" && st.active != "failed" && st.cgroup != string(cgroup.Root) && !strings.Contains(st.cgroup, systemd.SliceOf(name))
 }
 
 // stopEarlierCopy stops a unit that ran before it became an app. The caller kills what is left.

@@ -10,15 +10,17 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/host/cgroup"
+	"github.com/regent/regent/internal/host/logins"
 	"github.com/regent/regent/internal/host/procinfo"
 	"github.com/regent/regent/manager/internal/resource/systemd"
 	"github.com/regent/regent/manager/local/samehost"
 )
 
-// markLine returns the line of the drop-in that lets regent follow the unit's processes into a login: see procinfo.Mark.
+// markLine returns the line of the drop-in that lets regent follow the unit's processes into a login: see logins.Mark.
 // The unit keeps its mark until the next boot, and usually gets the same one then.
 func markLine(name string) string {
-	mark := procinfo.ClaimMark(string(samehost.Unit(name).Service()))
+	mark := logins.ClaimMark(samehost.Unit(name).Service())
 	if mark == 0 {
 		return ""
 	}
@@ -27,10 +29,10 @@ func markLine(name string) string {
 
 // unmarkedLogins returns the logins of a unit that was started before it became an app. Only their parents lead to them, so
 // call it before the stop.
-func (st state) unmarkedLogins() []procinfo.Login {
+func (st state) unmarkedLogins() []logins.Login {
 	var roots, all []int
 	if strings.HasSuffix(st.cgroup, ".service") { // otherwise the unit has no cgroup
-		roots = procinfo.PIDsIn(st.cgroup + "/cgroup.procs")
+		roots = cgroup.Dir(st.cgroup).Members()
 	}
 	if st.mainPID > 1 {
 		roots = append(roots, st.mainPID)
@@ -38,7 +40,7 @@ func (st state) unmarkedLogins() []procinfo.Login {
 	for _, pid := range roots {
 		all = append(all, procinfo.Descendants(pid, math.MaxInt)...)
 	}
-	return procinfo.LoginsOf(all)
+	return logins.OpenedFor(all)
 }
 
 // HasLostItsWork reports whether a unit that is no app yet has left its work to processes that neither systemd nor regent can find.
@@ -49,12 +51,12 @@ func HasLostItsWork(name string) bool {
 	if err != nil || !st.stopsOnlyItsCgroup() {
 		return false
 	}
-	return !strings.HasSuffix(st.cgroup, ".service") || samehost.Cgroup(st.cgroup).Empty()
+	return !strings.HasSuffix(st.cgroup, ".service") || cgroup.Dir(st.cgroup).Empty()
 }
 
 // endLogins ends the work that systemd's stop has missed. It gets SIGTERM, and is killed after the limit.
-func endLogins(ctx context.Context, logins []procinfo.Login, limit time.Duration) {
-	for _, l := range logins {
+func endLogins(ctx context.Context, all []logins.Login, limit time.Duration) {
+	for _, l := range all {
 		for _, pid := range l.Processes() {
 			if name := procinfo.Name(pid); name != "su" && name != "runuser" { // they would kill their child after 2 s
 				_ = unix.Kill(pid, unix.SIGTERM)
@@ -62,10 +64,10 @@ func endLogins(ctx context.Context, logins []procinfo.Login, limit time.Duration
 		}
 	}
 	began := time.Now()
-	for _, l := range logins {
-		for !samehost.Cgroup(l).Empty() && async.Sleep(ctx, systemd.Tick/10) {
+	for _, l := range all {
+		for !cgroup.Dir(l).Empty() && async.Sleep(ctx, systemd.Tick/10) {
 			if time.Since(began) > limit {
-				samehost.Cgroup(l).Kill()
+				cgroup.Dir(l).Kill()
 			}
 		}
 	}

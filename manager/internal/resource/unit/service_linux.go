@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/regent/regent/internal/host/cgroup"
 	"github.com/regent/regent/internal/host/disk"
 	"github.com/regent/regent/manager/internal/resource/systemd"
 	"github.com/regent/regent/policy/config"
@@ -62,7 +63,7 @@ func (s service) state() (state, error) {
 func (s service) stateFrom(all map[string]any) state {
 	text := func(name string) string { return systemd.Property[string](all, name) }
 	st := state{id: text("Id"), load: text("LoadState"), active: text("ActiveState"), kind: text("Type"), result: text("Result")}
-	st.cgroup, st.mainPID, st.status = systemd.CgroupRoot+text("ControlGroup"), int(systemd.Property[uint32](all, "MainPID")), int(systemd.Property[int32](all, "ExecMainStatus"))
+	st.cgroup, st.mainPID, st.status = string(cgroup.Root)+text("ControlGroup"), int(systemd.Property[uint32](all, "MainPID")), int(systemd.Property[int32](all, "ExecMainStatus"))
 	st.outdated, st.successCodes = systemd.Property[bool](all, "NeedDaemonReload"), fmt.Sprint(all["SuccessExitStatus"])
 	st.invocation = string(systemd.Property[[]byte](all, "InvocationID"))
 	st.activeFrom, st.activeUntil = systemd.Property[uint64](all, "ActiveEnterTimestampMonotonic"), systemd.Property[uint64](all, "ActiveExitTimestampMonotonic")

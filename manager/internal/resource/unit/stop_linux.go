@@ -4,17 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/host/cgroup"
 	"github.com/regent/regent/internal/host/disk"
-	"github.com/regent/regent/internal/host/procinfo"
 	"github.com/regent/regent/manager/internal/resource/systemd"
 	"github.com/regent/regent/manager/local/samehost"
 )
@@ -86,7 +84,8 @@ func (s service) awaitStop() (state, error) {
 func (s service) stopped(st state) bool {
 	if st.active == "deactivating" && !st.isOneshot() && disk.Missing(st.cgroup) {
 		samehost.Unit(s.Name).Unseal()
-		_, _ = os.MkdirAll(st.cgroup, 0o755), s.Reload()
+		_ = os.MkdirAll(st.cgroup, 0o755) // after an error, the next look tries again
+		_ = s.Reload()
 	}
 	return st.atRest()
 }
@@ -107,7 +106,7 @@ func stopInOwnTime(ctx context.Context, name string, last state) error {
 		}
 		if now, err := stateOf(ctx, name); err == nil {
 			last = now
-		} else if time.Since(begin) > last.stopTime || samehost.Cgroup(last.cgroup).Empty() {
+		} else if time.Since(begin) > last.stopTime || cgroup.Dir(last.cgroup).Empty() {
 			return err
 		}
 	}
@@ -118,17 +117,12 @@ func (st state) endWorkers(ctx context.Context) error {
 	if !strings.HasSuffix(st.cgroup, ".service") {
 		return nil
 	}
-	_ = filepath.WalkDir(st.cgroup, func(dir string, _ fs.DirEntry, _ error) error {
-		for _, pid := range procinfo.PIDsIn(filepath.Join(dir, "cgroup.procs")) {
-			if pid > 1 {
-				_ = unix.Kill(pid, unix.SIGTERM)
-			}
-		}
-		return nil
-	})
+	for _, pid := range cgroup.Dir(st.cgroup).Processes() {
+		_ = unix.Kill(pid, unix.SIGTERM)
+	}
 	ctx, cancel := context.WithTimeout(ctx, min(st.stopTime, workersMax))
 	defer cancel()
-	for !samehost.Cgroup(st.cgroup).Empty() {
+	for !cgroup.Dir(st.cgroup).Empty() {
 		if !async.Sleep(ctx, systemd.Tick/10) {
 			return errWorkers
 		}

@@ -1,4 +1,4 @@
-package procinfo
+package logins
 
 import (
 	"fmt"
@@ -8,13 +8,15 @@ import (
 	"runtime"
 	"slices"
 	"testing"
+
+	"github.com/regent/regent/internal/host/cgroup"
 )
 
 // withLogind replaces the directories of systemd and of the marks with ordinary ones.
 func withLogind(t *testing.T) {
 	marks, booted, sessions, users := marksDir, systemdDir, sessionsDir, userSlices
 	t.Cleanup(func() { marksDir, systemdDir, sessionsDir, userSlices = marks, booted, sessions, users })
-	marksDir, systemdDir, sessionsDir, userSlices = filepath.Join(t.TempDir(), "marks"), t.TempDir(), t.TempDir(), []string{t.TempDir()}
+	marksDir, systemdDir, sessionsDir, userSlices = filepath.Join(t.TempDir(), "marks"), t.TempDir(), t.TempDir(), []cgroup.Dir{cgroup.Dir(t.TempDir())}
 	loginSearch.owners = nil
 }
 
@@ -29,7 +31,7 @@ func put(t *testing.T, path, text string) {
 }
 
 func loginOf(t *testing.T, id string, pids ...any) Login {
-	l := filepath.Join(userSlices[0], "user-1000.slice", "session-"+id+".scope")
+	l := filepath.Join(string(userSlices[0]), "user-1000.slice", "session-"+id+".scope")
 	put(t, l+"/cgroup.procs", fmt.Sprintln(pids...))
 	return Login(l)
 }
@@ -60,16 +62,16 @@ func TestNoTwoAppsShareAMarkAndNoneDelaysATimer(t *testing.T) {
 	const usualSlack = 50_000
 	seen := map[Mark]bool{}
 	for n := range 1000 { // dozens of their hashes are equal
-		cgroup := fmt.Sprint("/regent-run/", n)
-		m := ClaimMark(cgroup)
-		if m == 0 || m >= usualSlack || seen[m] || ClaimMark(cgroup) != m {
-			t.Fatalf("%s has the mark %d", cgroup, m)
+		app := cgroup.Dir(fmt.Sprint("/regent-run/", n))
+		m := ClaimMark(app)
+		if m == 0 || m >= usualSlack || seen[m] || ClaimMark(app) != m {
+			t.Fatalf("%s has the mark %d", app, m)
 		}
 		seen[m] = true
 	}
 	other := ClaimMark("/regent-other/1")
 	ReleaseMarksBelow("regent-run")
-	if left, _ := numbersIn(marksDir); !slices.Equal(left, []int{int(other)}) {
+	if left := claimedMarks(); !slices.Equal(left, []Mark{other}) {
 		t.Errorf("the marks %v are left, want only %d", left, other)
 	}
 	if last := Mark(usualSlack - 1); last.next() != firstMark {
@@ -90,37 +92,38 @@ func TestOnlyANodeWithAMarkFollowsLogins(t *testing.T) {
 
 func TestLoginBelongsToTheAppThatHasOpenedIt(t *testing.T) {
 	withLogind(t)
-	app := filepath.Join(t.TempDir(), "app")
+	app := cgroup.Dir(t.TempDir()).Child("app")
 	mark := ClaimMark(app)
 	su, plain := startMarked(t, mark), startMarked(t, 0)
 	loginOf(t, "person", plain)
 	loginOf(t, "node", su, os.Getpid())
 	loginOf(t, "c1")
-	if found := Logins(); len(found) > 0 {
+	if found := All(); len(found) > 0 {
 		t.Fatalf("found %v", found)
 	}
 
 	t.Log("a person's login is not examined again, but an empty one is")
 	loginOf(t, "person", plain, su)
 	own := loginOf(t, "c1", su)
-	if found := Logins(); len(found) != 1 || !slices.Equal(found[app], []Login{own}) {
+	if found := All(); len(found) != 1 || !slices.Equal(found[app], []Login{own}) {
 		t.Fatalf("found %v, want only %s", found, own)
 	}
 
 	t.Log("su stays in the login until that is open")
+	put(t, string(app)+"/cgroup.procs", "")
 	put(t, filepath.Join(sessionsDir, "c1"), fmt.Sprintf("UID=1000\nLEADER=%d\n", su))
-	if !FetchLogins(app) || len(PIDsIn(app+"/cgroup.procs")) > 0 {
+	if !Fetch(app) || len(app.Members()) > 0 {
 		t.Error("su was not found, or was moved")
 	}
 
 	t.Log("the work is fetched, even if it has changed its slack")
-	put(t, app+"/cgroup.procs", "")
+	put(t, string(app)+"/cgroup.procs", "")
 	loginOf(t, "c1", plain)
-	if !FetchLogins(app) || !slices.Equal(PIDsIn(app+"/cgroup.procs"), []int{plain}) {
+	if !Fetch(app) || !slices.Equal(app.Members(), []int{plain}) {
 		t.Error("the work was not moved")
 	}
 	loginOf(t, "c1")
-	if FetchLogins(app) {
+	if Fetch(app) {
 		t.Error("an empty login counts")
 	}
 }

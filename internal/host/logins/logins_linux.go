@@ -1,10 +1,4 @@
-package procinfo
-
-// How does work stay with its app? At "su -", "runuser -l" or "sudo -i", logind moves the process into the cgroup of a new
-// login. If that process has the Mark of an app, the whole login belongs to the app:
-//
-//   - The node moves its processes back, so that limits, freezes and pauses reach them: FollowLogins.
-//   - Whoever kills the app also kills the logins that have not been emptied yet: see Logins.
+package logins
 
 import (
 	"context"
@@ -21,34 +15,35 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/host/cgroup"
 )
 
 // Where logind keeps the cgroups and the states of logins. Tests change them.
 var (
-	userSlices  = []string{"/sys/fs/cgroup/user.slice", "/sys/fs/cgroup/unified/user.slice"}
+	userSlices  = []cgroup.Dir{cgroup.Root.Child("user.slice"), cgroup.Root.Child("unified/user.slice")}
 	sessionsDir = "/run/systemd/sessions"
 )
 
-// Login is the directory of the cgroup of a login.
-type Login string
+// Login is the cgroup of a login.
+type Login cgroup.Dir
 
 // Processes returns the processes of the login, without a placeholder.
 func (l Login) Processes() []int {
-	return slices.DeleteFunc(PIDsIn(string(l)+"/cgroup.procs"), isPlaceholder)
+	return slices.DeleteFunc(cgroup.Dir(l).Members(), isPlaceholder)
 }
 
 var loginSearch struct {
 	sync.Mutex // held during a search
 	begun      atomic.Uint64
-	last       map[string][]Login
-	owners     map[uint64]string // by the inode of a login's cgroup; "": it belongs to no app
+	last       map[cgroup.Dir][]Login
+	owners     map[uint64]cgroup.Dir // by the inode of a login's cgroup; "": it belongs to no app
 }
 
-// Logins returns the logins of apps that have processes, by the cgroup that has claimed their mark. Don't change the result.
+// All returns the logins of apps that have processes, by the cgroup that has claimed their mark. Don't change the result.
 //
 // One search serves all apps and all concurrent callers, and begins after the call. It does not read the process table, and
 // looks into a person's login only once.
-func Logins() map[string][]Login {
+func All() map[cgroup.Dir][]Login {
 	before := loginSearch.begun.Load()
 	loginSearch.Lock()
 	defer loginSearch.Unlock()
@@ -58,13 +53,34 @@ func Logins() map[string][]Login {
 	return loginSearch.last
 }
 
+// Kill kills the logins of all these cgroups with one search, and reports whether there was one. Kill the cgroups
+// first, or they could open new logins.
+func Kill(apps ...cgroup.Dir) (found bool) {
+	all := All()
+	for _, app := range apps {
+		for _, l := range all[app] {
+			cgroup.Dir(l).Kill()
+			found = true
+		}
+	}
+	return found
+}
+
+// Processes returns the processes in the logins of a cgroup.
+func Processes(app cgroup.Dir) (pids []int) {
+	for _, l := range All()[app] {
+		pids = append(pids, l.Processes()...)
+	}
+	return pids
+}
+
 // searchLogins takes the owners that the last search has returned. A login never changes its owner.
-func searchLogins(earlier map[uint64]string) (found map[string][]Login, owners map[uint64]string) {
+func searchLogins(earlier map[uint64]cgroup.Dir) (found map[cgroup.Dir][]Login, owners map[uint64]cgroup.Dir) {
 	if unix.Access(marksDir, unix.X_OK) != nil {
 		return nil, nil
 	}
-	found = map[string][]Login{}
-	owners = map[uint64]string{}
+	found = map[cgroup.Dir][]Login{}
+	owners = map[uint64]cgroup.Dir{}
 	for _, l := range allLogins() {
 		var st unix.Stat_t // a restarted logind uses the same names again
 		if unix.Stat(string(l), &st) != nil {
@@ -95,19 +111,12 @@ func allLogins() (all []Login) {
 	return all
 }
 
-// childrenNamed is much cheaper than filepath.Glob, which would examine each file of a cgroup.
-func childrenNamed(dir, prefix string) (paths []string) {
-	entries, _ := os.ReadDir(dir)
-	for _, e := range entries {
-		if strings.HasPrefix(e.Name(), prefix) {
-			paths = append(paths, filepath.Join(dir, e.Name()))
-		}
-	}
-	return paths
+func childrenNamed(parent cgroup.Dir, prefix string) []cgroup.Dir {
+	return slices.DeleteFunc(parent.Children(), func(d cgroup.Dir) bool { return !strings.HasPrefix(d.Name(), prefix) })
 }
 
 // owner is not known until the login has a process. One marked process is enough, because a program may change its own slack.
-func (l Login) owner() (cgroup string, known bool) {
+func (l Login) owner() (app cgroup.Dir, known bool) {
 	pids := l.Processes()
 	if slices.Contains(pids, os.Getpid()) { // a person has started this node, which has an app's mark while it forks
 		return "", true
@@ -115,25 +124,26 @@ func (l Login) owner() (cgroup string, known bool) {
 	for _, pid := range pids {
 		if mark, ok := markOn(pid); ok {
 			known = true
-			if cgroup = mark.owner(); cgroup != "" {
+			if app = mark.owner(); app != "" {
 				break
 			}
 		}
 	}
-	return cgroup, known
+	return app, known
 }
 
 // state returns logind's file about the login, or "".
 func (l Login) state() string {
 	id := strings.TrimSuffix(strings.TrimPrefix(filepath.Base(string(l)), "session-"), ".scope")
-	return read(filepath.Join(sessionsDir, id))
+	text, _ := os.ReadFile(filepath.Join(sessionsDir, id))
+	return string(text)
 }
 
 var changesUser = regexp.MustCompile(`(?m)^SERVICE=(su|runuser|sudo)(-l|-i)?$`)
 
-// LoginsOf returns the logins that su, runuser or sudo has opened for one of these processes, which need no mark.
+// OpenedFor returns the logins that su, runuser or sudo has opened for one of these processes, which need no mark.
 // Those of sshd and the like belong to people.
-func LoginsOf(pids []int) []Login {
+func OpenedFor(pids []int) []Login {
 	isOne := func(pid int) bool { return slices.Contains(pids, pid) }
 	return slices.DeleteFunc(allLogins(), func(l Login) bool {
 		inside := l.Processes()
@@ -151,23 +161,23 @@ func (l Login) mayBeOpening(pids []int) bool {
 	return state == "" || strings.Contains(state, "\nLEADER="+strconv.Itoa(pids[0])+"\n")
 }
 
-func (l Login) moveTo(cgroup string) {
+func (l Login) moveTo(app cgroup.Dir) {
 	pids := l.Processes()
 	if len(pids) == 0 || l.mayBeOpening(pids) {
 		return
 	}
-	l.keepOpen(cgroup)
-	_ = os.Mkdir(cgroup, 0o755) // systemd removes the cgroup of a unit whose start has left it empty
+	l.keepOpen(app)
+	_ = app.Create(0o755) // systemd removes the cgroup of a unit whose start has left it empty
 	for _, pid := range pids {
-		_ = os.WriteFile(cgroup+"/cgroup.procs", []byte(strconv.Itoa(pid)), 0) // a kill also reaches what stays outside
+		_ = app.Add(pid) // a kill also reaches what stays outside
 	}
 }
 
-// FetchLogins moves the processes of an app's logins back into its cgroup. It reports whether it has found any, also if they stay outside.
-func FetchLogins(cgroup string) (found bool) {
-	logins := Logins()[cgroup]
+// Fetch moves the processes of an app's logins back into its cgroup. It reports whether it has found any, also if they stay outside.
+func Fetch(app cgroup.Dir) (found bool) {
+	logins := All()[app]
 	for _, l := range logins {
-		l.moveTo(cgroup)
+		l.moveTo(app)
 	}
 	return len(logins) > 0
 }
@@ -176,24 +186,24 @@ const fetchEvery = 200 * time.Millisecond
 
 var followed struct {
 	sync.Mutex
-	cgroups map[string]bool
+	cgroups map[cgroup.Dir]bool
 	stop    func() // ends the one goroutine that serves all of them
 }
 
-// FollowLogins repeats FetchLogins. When stop() has returned, no process is moved into the cgroup any more.
-func FollowLogins(cgroup string) (stop func()) {
+// Follow repeats Fetch. When stop() has returned, no process is moved into the cgroup any more.
+func Follow(app cgroup.Dir) (stop func()) {
 	followed.Lock()
 	defer followed.Unlock()
 	if len(followed.cgroups) == 0 {
-		followed.cgroups = map[string]bool{}
+		followed.cgroups = map[cgroup.Dir]bool{}
 		followed.stop = async.Start(context.Background(), fetchFollowed)
 	}
-	followed.cgroups[cgroup] = true
-	allowPlaceholders(cgroup)
+	followed.cgroups[app] = true
+	allowPlaceholders(app)
 	return func() {
-		defer endPlaceholders(cgroup)
+		defer endPlaceholders(app)
 		followed.Lock()
-		delete(followed.cgroups, cgroup)
+		delete(followed.cgroups, app)
 		wasLast, stop := len(followed.cgroups) == 0, followed.stop
 		followed.Unlock()
 		if wasLast {
@@ -204,11 +214,11 @@ func FollowLogins(cgroup string) (stop func()) {
 
 func fetchFollowed(ctx context.Context) {
 	for async.Sleep(ctx, async.UntilBeat(fetchEvery)) {
-		for cgroup, logins := range Logins() {
+		for app, logins := range All() {
 			followed.Lock()
 			for _, l := range logins {
-				if followed.cgroups[cgroup] {
-					l.moveTo(cgroup)
+				if followed.cgroups[app] {
+					l.moveTo(app)
 				}
 			}
 			followed.Unlock()

@@ -1,4 +1,4 @@
-package samehost
+package cgroup
 
 import (
 	"os"
@@ -10,21 +10,21 @@ import (
 
 // A shell is process 1 of a container, and this test is its child.
 func TestNodeMakesRoomForLimitsInAContainer(t *testing.T) {
-	if home := os.Getenv("CONTAINER_CGROUP"); home != "" {
-		if moveToLeaf(home); occupied(home) {
-			t.Errorf("the container's cgroup still has the processes %q", readText(filepath.Join(home, "cgroup.procs")))
+	if home := Dir(os.Getenv("CONTAINER_CGROUP")); home != "" {
+		if moveToLeaf(home); home.occupied() {
+			t.Errorf("the container's cgroup still has the processes %q", home.read("cgroup.procs"))
 		}
 		return
 	}
-	if version2.home() == "" || os.Getuid() != 0 {
+	if Home() == "" || os.Getuid() != 0 {
 		t.Skip("SKIPPED: needs root, and cgroups of version 2")
 	}
-	home, err := os.MkdirTemp(version2.home(), "container")
+	home, err := os.MkdirTemp(string(Home()), "container")
 	if err != nil {
 		t.Skip("SKIPPED: can't make a cgroup: ", err)
 	}
 	defer os.Remove(home)
-	defer os.Remove(filepath.Join(home, nodeLeaf))
+	defer os.Remove(filepath.Join(home, LeafName))
 	cmd := exec.Command("sh", "-c", `echo 0 > "$CONTAINER_CGROUP/cgroup.procs" && "$0" "$1"; exit $?`, os.Args[0], "-test.run=^"+t.Name()+"$")
 	cmd.Env = append(os.Environ(), "CONTAINER_CGROUP="+home)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID}

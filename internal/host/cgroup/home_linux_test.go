@@ -1,4 +1,4 @@
-package samehost
+package cgroup
 
 import (
 	"maps"
@@ -13,20 +13,20 @@ func TestFindHomes(t *testing.T) {
 	for name, tt := range map[string]struct {
 		mounts  []procinfo.Mount
 		cgroups paths
-		want    map[controller]string
+		want    map[Controller]Dir
 	}{
 		"not mounted":        {[]procinfo.Mount{{Root: "/", Path: "/tmp", Type: "tmpfs"}}, paths{"": "/a"}, nil},
-		"service":            {[]procinfo.Mount{v2}, paths{"": "/a:b.service"}, map[controller]string{version2: "/cg/a:b.service"}},
-		"the node has moved": {[]procinfo.Mount{v2}, paths{"": "/regent-node"}, map[controller]string{version2: "/cg"}},
+		"service":            {[]procinfo.Mount{v2}, paths{"": "/a:b.service"}, map[Controller]Dir{version2: "/cg/a:b.service"}},
+		"the node has moved": {[]procinfo.Mount{v2}, paths{"": "/regent-node"}, map[Controller]Dir{version2: "/cg"}},
 		"both versions": {
 			[]procinfo.Mount{v2, {Root: "/", Path: "/one", Type: "cgroup", Options: "rw,cpu,pids"}},
 			paths{"cpu": "/a", "pids": "/a", "": "/"},
-			map[controller]string{version2: "/cg", cpu: "/one/a", pids: "/one/a"},
+			map[Controller]Dir{version2: "/cg", CPU: "/one/a", Tasks: "/one/a"},
 		},
 		"container": {
 			[]procinfo.Mount{{Root: "/docker/1", Path: "/one", Type: "cgroup", Options: "rw,memory"}},
 			paths{"memory": "/docker/1"},
-			map[controller]string{memory: "/one"},
+			map[Controller]Dir{Memory: "/one"},
 		},
 	} {
 		if got := findHomes(tt.mounts, tt.cgroups); !maps.Equal(got, tt.want) {

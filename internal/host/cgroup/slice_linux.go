@@ -1,27 +1,24 @@
-package icebox
+package cgroup
 
 import (
 	"cmp"
 	"context"
 	"errors"
-	"os"
-	"path/filepath"
-	"strconv"
 
 	"golang.org/x/sys/unix"
 )
 
-// Slice is the directory of a cgroup that others manage. Its processes are frozen in a Box below the cgroup in which they
+// Slice is a cgroup that others manage. Its processes are frozen in a Box below the cgroup in which they
 // run. So their limits still hold, and their manager still finds them.
-type Slice string
+type Slice Dir
 
 const boxName = "regent-frozen"
 
 // split returns the boxes of the slice, and its other cgroups.
-func (s Slice) split() (boxes, others []Box) {
-	for _, c := range Box(s).tree() {
-		if filepath.Base(string(c)) == boxName {
-			boxes = append(boxes, c)
+func (s Slice) split() (boxes []Box, others []Dir) {
+	for _, c := range Dir(s).tree() {
+		if c.Name() == boxName {
+			boxes = append(boxes, Box(c))
 		} else {
 			others = append(others, c)
 		}
@@ -53,12 +50,15 @@ func (s Slice) fillBoxes() (found bool, err error) {
 		return false, errors.New("its cgroup is missing")
 	}
 	for _, c := range others {
-		pids, box := c.ids("cgroup.procs"), Box(filepath.Join(string(c), boxName))
+		pids, box := withoutInit(c.Members()), c.Child(boxName)
 		if len(pids) == 0 {
 			continue
 		}
-		_ = os.Mkdir(string(box), 0o755) // the next write fails if it is missing
-		if err := cmp.Or(box.write("cgroup.freeze", "1"), box.take(pids)); err != nil {
+		_ = box.Create(0o755) // the next write fails if it is missing
+		if err := box.freeze(); err != nil {
+			return true, err
+		}
+		if err := box.take(pids); err != nil {
 			return true, err
 		}
 		found = true
@@ -66,9 +66,9 @@ func (s Slice) fillBoxes() (found bool, err error) {
 	return found, nil
 }
 
-func (b Box) take(pids []int) error {
+func (d Dir) take(pids []int) error {
 	for _, pid := range pids {
-		if err := b.write("cgroup.procs", strconv.Itoa(pid)); err != nil && !errors.Is(err, unix.ESRCH) {
+		if err := d.Add(pid); err != nil && !errors.Is(err, unix.ESRCH) {
 			return err
 		}
 	}
@@ -76,28 +76,34 @@ func (b Box) take(pids []int) error {
 }
 
 // Check fails if a box is not frozen, or if a process is outside of the boxes.
-func (s Slice) Check() (err error) {
+func (s Slice) Check() error {
 	boxes, others := s.split()
 	for _, c := range others {
-		if len(c.ids("cgroup.procs")) > 0 {
+		if len(withoutInit(c.Members())) > 0 {
 			return errors.New("somebody has started a process in it while it was frozen")
 		}
 	}
+	return checkAll(boxes)
+}
+
+// checkAll goes on after an error, because each check also sends SIGSTOP. It returns the first error.
+func checkAll(boxes []Box) error {
+	var errs []error
 	for _, b := range boxes {
-		err = cmp.Or(err, b.Check())
+		errs = append(errs, b.Check())
 	}
-	return err
+	return cmp.Or(errs...)
 }
 
 // Thaw moves the processes back, which lets them run. None can fork into a box meanwhile, so the boxes become empty.
 func (s Slice) Thaw() error {
 	boxes, _ := s.split()
 	for _, b := range boxes {
-		pids := b.Processes()
+		pids := Dir(b).Processes()
 		for _, pid := range pids {
 			_ = unix.Kill(pid, unix.SIGCONT)
 		}
-		if Box(filepath.Dir(string(b))).take(pids) == nil && os.Remove(string(b)) == nil {
+		if Dir(b).Parent().take(pids) == nil && Dir(b).RemoveLeaf() == nil {
 			continue
 		}
 		if err := b.Thaw(); err != nil { // the next freeze uses the box again

@@ -1,16 +1,17 @@
-package procinfo
+package logins
 
 // When the last login of a user becomes empty, logind logs that user out. It then removes the user's semaphores, shared
 // memory and runtime directory, which a database still needs. So the node leaves an idle process in one login of each user.
 
 import (
-	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"sync"
 	"syscall"
+
+	"github.com/regent/regent/internal/host/cgroup"
+	"github.com/regent/regent/internal/host/procinfo"
 )
 
 // placeholder is a cat that reads from the node, and so ends with it.
@@ -24,35 +25,35 @@ var placeholderCommand = []string{"cat", "-u", "-u", "--", "-"}
 
 var placeholders struct {
 	sync.Mutex
-	of   map[string]map[string]placeholder // by the cgroup of a followed app, and by the slice of a user
-	pids sync.Map                          // of those that have not ended
+	of   map[cgroup.Dir]map[string]placeholder // by the cgroup of a followed app, and by the slice of a user
+	pids sync.Map                              // of those that have not ended
 }
 
-func allowPlaceholders(cgroup string) {
+func allowPlaceholders(app cgroup.Dir) {
 	placeholders.Lock()
 	defer placeholders.Unlock()
 	if placeholders.of == nil {
-		placeholders.of = map[string]map[string]placeholder{}
+		placeholders.of = map[cgroup.Dir]map[string]placeholder{}
 	}
-	if placeholders.of[cgroup] == nil {
-		placeholders.of[cgroup] = map[string]placeholder{}
+	if placeholders.of[app] == nil {
+		placeholders.of[app] = map[string]placeholder{}
 	}
 }
 
-func endPlaceholders(cgroup string) {
+func endPlaceholders(app cgroup.Dir) {
 	placeholders.Lock()
 	defer placeholders.Unlock()
-	for _, p := range placeholders.of[cgroup] {
+	for _, p := range placeholders.of[app] {
 		p.end()
 	}
-	delete(placeholders.of, cgroup)
+	delete(placeholders.of, app)
 }
 
 // keepOpen gives the login a placeholder, unless its user has one for this app. After an error, the next login tries again.
-func (l Login) keepOpen(cgroup string) {
+func (l Login) keepOpen(app cgroup.Dir) {
 	placeholders.Lock()
 	defer placeholders.Unlock()
-	users, user := placeholders.of[cgroup], filepath.Dir(string(l))
+	users, user := placeholders.of[app], filepath.Dir(string(l))
 	if _, has := users[user]; has || users == nil {
 		return
 	}
@@ -76,7 +77,7 @@ func (l Login) keepOpen(cgroup string) {
 		defer placeholders.Unlock()
 		delete(users, user)
 	}()
-	if os.WriteFile(string(l)+"/cgroup.procs", []byte(strconv.Itoa(p.pid)), 0) != nil {
+	if cgroup.Dir(l).Add(p.pid) != nil {
 		p.end()
 	}
 }
@@ -85,5 +86,5 @@ func isPlaceholder(pid int) bool {
 	if _, is := placeholders.pids.Load(pid); is { // a new process gets its arguments a moment after its start
 		return true
 	}
-	return read(procFile(pid, "cmdline")) == strings.Join(placeholderCommand, "\x00")+"\x00"
+	return procinfo.CommandLine(pid) == strings.Join(placeholderCommand, "\x00")+"\x00"
 }

@@ -1,4 +1,4 @@
-package procinfo
+package logins
 
 import (
 	"errors"
@@ -7,9 +7,11 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
-	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/internal/host/cgroup"
+	"github.com/regent/regent/internal/host/procinfo"
 )
 
 // Marks are odd, because programs choose round numbers. They are just below the default of 50 µs, so no timer of an app is
@@ -17,9 +19,9 @@ import (
 const firstMark, markCount = 30_001, 10_000
 
 // preferredMark returns the mark that a cgroup gets unless another one has it.
-func preferredMark(cgroup string) Mark {
+func preferredMark(app cgroup.Dir) Mark {
 	h := fnv.New32a()
-	_, _ = h.Write([]byte(cgroup))
+	_, _ = h.Write([]byte(app))
 	return Mark(firstMark + 2*(h.Sum32()%markCount))
 }
 
@@ -36,15 +38,15 @@ var systemdDir = "/run/systemd/system"
 func (m Mark) link() string { return filepath.Join(marksDir, strconv.Itoa(int(m))) }
 
 // ClaimMark returns a mark that only this cgroup has. The cgroup need not exist yet. The result is 0 without root, systemd or a cgroup.
-func ClaimMark(cgroup string) Mark {
-	if cgroup == "" || unix.Access(systemdDir, unix.F_OK) != nil {
+func ClaimMark(app cgroup.Dir) Mark {
+	if app == "" || unix.Access(systemdDir, unix.F_OK) != nil {
 		return 0
 	}
 	_ = os.Mkdir(marksDir, 0o700) // the link fails if it is missing
-	m := preferredMark(cgroup)
+	m := preferredMark(app)
 	for range markCount {
-		err := os.Symlink(cgroup, m.link())
-		if err == nil || m.owner() == cgroup {
+		err := os.Symlink(string(app), m.link())
+		if err == nil || m.owner() == app {
 			return m
 		}
 		if !errors.Is(err, fs.ErrExist) {
@@ -56,9 +58,9 @@ func ClaimMark(cgroup string) Mark {
 }
 
 // owner returns the cgroup that has claimed the mark, or "".
-func (m Mark) owner() string {
-	cgroup, _ := os.Readlink(m.link())
-	return cgroup
+func (m Mark) owner() cgroup.Dir {
+	app, _ := os.Readlink(m.link())
+	return cgroup.Dir(app)
 }
 
 // Release frees the mark. Its processes must be gone.
@@ -70,12 +72,21 @@ func (m Mark) Release() {
 
 // ReleaseMarksBelow frees the marks of the children of the cgroup with this name, which a killed node has left.
 func ReleaseMarksBelow(name string) {
-	claimed, _ := numbersIn(marksDir)
-	for _, n := range claimed {
-		if m := Mark(n); filepath.Base(filepath.Dir(m.owner())) == name {
+	for _, m := range claimedMarks() {
+		if m.owner().Parent().Name() == name {
 			m.Release()
 		}
 	}
+}
+
+func claimedMarks() (all []Mark) {
+	links, _ := os.ReadDir(marksDir)
+	for _, link := range links {
+		if n, err := strconv.Atoi(link.Name()); err == nil {
+			all = append(all, Mark(n))
+		}
+	}
+	return all
 }
 
 // Set marks the present thread, and all that it starts or executes.
@@ -87,7 +98,7 @@ func (m Mark) Set() {
 
 // markOn returns the timer slack of a process. For another process than the caller, that needs CAP_SYS_NICE.
 func markOn(pid int) (_ Mark, known bool) {
-	slack, err := strconv.Atoi(strings.TrimSpace(read(procFile(pid, "timerslack_ns"))))
+	slack, err := procinfo.TimerSlack(pid)
 	return Mark(slack), err == nil
 }
 

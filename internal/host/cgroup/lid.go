@@ -1,27 +1,26 @@
-package icebox
+package cgroup
 
 import (
 	"context"
 	"errors"
 	"io/fs"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/regent/regent/internal/async"
 )
 
-// Lid is the directory of a cgroup that is frozen for a pause. It is never a Box or a container, but lies above them. So
+// Lid is a cgroup that is frozen for a pause. It is never a Box or a container, but lies above them. So
 // neither kind of thaw can undo the other freeze.
-type Lid string
+type Lid Dir
 
 // IsClosed reports whether the cgroup is told to freeze.
-func (l Lid) IsClosed() bool { return Box(l).read("cgroup.freeze") == "1" }
+func (l Lid) IsClosed() bool { return Dir(l).freezeOrder() == "1" }
 
 // Close returns when no process runs or is inside a system call. held reports whether that has been so ever since.
 // Call Open also after an error.
 func (l Lid) Close(ctx context.Context) (held func() bool, _ error) {
-	if err := Box(l).write("cgroup.freeze", "1"); err != nil {
+	if err := Dir(l).freeze(); err != nil {
 		return nil, err
 	}
 	for wait := 100 * time.Microsecond; !l.standsStill(); wait = min(2*wait, 2*time.Millisecond) {
@@ -29,10 +28,10 @@ func (l Lid) Close(ctx context.Context) (held func() bool, _ error) {
 			return nil, errors.New("one of its system calls has outlasted the pause")
 		}
 	}
-	inside := Box(l).Processes()
+	inside := Dir(l).Processes()
 	slices.Sort(inside)
 	return func() bool {
-		now := Box(l).Processes() // one that has entered or left may have run
+		now := Dir(l).Processes() // one that has entered or left may have run
 		slices.Sort(now)
 		return slices.Equal(now, inside) && l.IsClosed()
 	}, nil
@@ -40,12 +39,12 @@ func (l Lid) Close(ctx context.Context) (held func() bool, _ error) {
 
 // standsStill asks each cgroup, because the kernel may call a parent frozen for its own processes or its children alone.
 func (l Lid) standsStill() bool {
-	runs := func(b Box) bool { return strings.Contains(b.read("cgroup.events"), "frozen 0") }
-	return strings.Contains(Box(l).read("cgroup.events"), "frozen 1") && !slices.ContainsFunc(Box(l).tree(), runs)
+	runs := func(d Dir) bool { return d.reports("frozen 0") }
+	return Dir(l).reports("frozen 1") && !slices.ContainsFunc(Dir(l).tree(), runs)
 }
 
 // Open ends a pause. It reports whether that has worked, or whether the cgroup is gone.
 func (l Lid) Open() bool {
-	err := Box(l).write("cgroup.freeze", "0")
+	err := Dir(l).thaw()
 	return err == nil || errors.Is(err, fs.ErrNotExist)
 }

@@ -1,4 +1,4 @@
-package samehost
+package cgroup
 
 import (
 	"fmt"
@@ -8,26 +8,21 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/regent/regent/policy"
 	"github.com/regent/regent/tests/kit/wait"
 )
 
 func TestCgroupIsKilledWithoutItsKillFile(t *testing.T) {
-	node, err := CreateCgroup(policy.Nonce(fmt.Sprint("each-", os.Getpid())))
-	if err != nil {
-		t.Skipf("SKIPPED: %v", err)
-	}
-	defer node.Remove()
+	node := newCgroup(t)
 	defer node.Kill()
-	instance, err := node.NewChild()
-	if err != nil {
+	instance := node.Child("1")
+	if err := instance.Create(0o700); err != nil {
 		t.Fatal(err)
 	}
 	app := exec.Command("sh", "-c", `echo $$ >"$0"; while :; do setsid sleep 1000 & sleep 0.01; done`, instance.file("cgroup.procs"))
 	if err := app.Start(); err != nil {
 		t.Fatal(err)
 	}
-	wait.For(t, "the app has daemons", func() bool { return len(strings.Fields(readText(instance.file("cgroup.procs")))) > 5 })
+	wait.For(t, "the app has daemons", func() bool { return len(instance.Members()) > 5 })
 	wait.For(t, "the cgroup is empty", func() bool { node.killEach(); return node.Empty() })
 	if err := app.Wait(); !strings.Contains(fmt.Sprint(err), "killed") {
 		t.Errorf("the app has ended with %v", err)
@@ -35,7 +30,7 @@ func TestCgroupIsKilledWithoutItsKillFile(t *testing.T) {
 }
 
 func TestOrdinaryDirectoryIsNotKilled(t *testing.T) {
-	dir, other := Cgroup(t.TempDir()), exec.Command("sleep", "1000")
+	dir, other := Dir(t.TempDir()), exec.Command("sleep", "1000")
 	if err := other.Start(); err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-package icebox
+package cgroup
 
 import (
 	"fmt"
@@ -10,9 +10,9 @@ import (
 
 // CheckGroups fails if a process has left the cgroup, but not its process group. A kill would reach that process, and a
 // freeze does not. A group with a leader outside does not count: for a moment, a new process is in that of systemd or Docker.
-func (b Box) CheckGroups() error {
+func (d Dir) CheckGroups() error {
 	inside, groups := map[int]bool{}, map[int]bool{}
-	for _, pid := range b.Processes() {
+	for _, pid := range d.Processes() {
 		inside[pid] = true
 	}
 	for pid := range inside {

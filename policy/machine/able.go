@@ -13,12 +13,12 @@ import (
 // function. The local node is judged like any other, by what its heartbeat would say now.
 //
 // A caller can list reasons to ignore, to ask whether the node could run the app without them.
-func (m *Machine) whyUnable(a *app, n node.Name, ignore ...status.Standing) (status.Standing, string) {
+func (m *facts) whyUnable(a *app, n node.Name, ignore ...status.Standing) (status.Standing, string) {
 	a = m.head(a)
 	counts := func(s status.Standing) bool { return !slices.Contains(ignore, s) }
 	r := m.reportOf(a, n)
 	takesPart := m.phase == PhaseUp && !m.cfg.Hidden && (a.started || !a.Defined || m.group(a) != nil)
-	if n == m.cfg.Self && (takesPart || !counts(status.StandingUnstarted)) { // obstacle sets timers, so call it only if it matters
+	if n == m.cfg.Self && (takesPart || !counts(status.StandingUnstarted)) { // obstacle may ask for wakeups, so call it only if it matters
 		r.Unable, r.Error = m.groupObstacle(a)
 	}
 	switch {
@@ -55,7 +55,7 @@ type report struct {
 	hasSession bool
 }
 
-func (m *Machine) reportOf(a *app, n node.Name) (r report) {
+func (m *facts) reportOf(a *app, n node.Name) (r report) {
 	if n == m.cfg.Self {
 		r = report{AppHeartbeat{Started: a.started}, m.phase, m.cfg.Hidden, m.lease.Valid(m.now)}
 		if a.run != nil {
@@ -75,7 +75,7 @@ func (m *Machine) reportOf(a *app, n node.Name) (r report) {
 
 // obstacle returns why this node could not run the app even after a start command. Only this node can
 // know that, so its heartbeats carry the result.
-func (m *Machine) obstacle(a *app) (status.Standing, string) {
+func (m *facts) obstacle(a *app) (status.Standing, string) {
 	noData, whyNoData := m.lacksData(a)
 	if why := m.wrongDisk(a); why != "" {
 		noData, whyNoData = status.StandingNoData, why
@@ -128,21 +128,21 @@ func (a *app) furtherLacks(first status.Standing) (text string) {
 }
 
 // isAble reports whether node n could run the app now, if the given reasons were ignored.
-func (m *Machine) isAble(a *app, n node.Name, ignore ...status.Standing) bool {
+func (m *facts) isAble(a *app, n node.Name, ignore ...status.Standing) bool {
 	why, _ := m.whyUnable(a, n, ignore...)
 	return why == ""
 }
 
 // candidate reports whether a node is in the app's list and could run the app now.
-func (m *Machine) candidate(a *app, n node.Name) bool { return m.isAble(a, n) && a.listed(n) }
+func (m *facts) candidate(a *app, n node.Name) bool { return m.isAble(a, n) && a.listed(n) }
 
 // anyCandidate reports whether some node of the app's list could run it, if the given reasons were ignored.
-func (m *Machine) anyCandidate(a *app, ignore ...status.Standing) bool {
+func (m *facts) anyCandidate(a *app, ignore ...status.Standing) bool {
 	return slices.ContainsFunc(a.Spec.Nodes(), func(n node.Name) bool { return m.isAble(a, n, ignore...) })
 }
 
 // runnable reports whether this node may run the app, with or without a session.
-func (m *Machine) runnable(a *app) bool { return m.isAble(a, m.cfg.Self, status.StandingNoSession) }
+func (m *facts) runnable(a *app) bool { return m.isAble(a, m.cfg.Self, status.StandingNoSession) }
 
 func (a *app) listed(n node.Name) bool {
 	if a.Spec == nil {
@@ -156,13 +156,13 @@ const noStateFile = "the data directory: its state file can't be written"
 
 // lacksDisk reports whether a broken or hanging disk keeps the app from starting here. A distributed app
 // starts only after its epoch is saved in the state file. A running app is not affected.
-func (m *Machine) lacksDisk(a *app) bool {
+func (m *facts) lacksDisk(a *app) bool {
 	if a.Spec == nil || a.run != nil || a.claim != nil && a.durable >= a.claim.epoch {
 		return false
 	}
 	return m.hasBadDisk()
 }
 
-func (m *Machine) hasBadDisk() bool {
+func (m *facts) hasBadDisk() bool {
 	return m.basisPassed(m.disk.StuckAt()) || m.basisPassed(m.disk.GiveUpAt())
 }

@@ -59,7 +59,7 @@ func (m *Machine) setAbout(a *app, next About) {
 func (b About) equal(other About) bool { return b == other || reflect.DeepEqual(b, other) }
 
 // aboutOn returns what a node says about the app. It is empty if the node is down.
-func (m *Machine) aboutOn(a *app, n node.Name) About {
+func (m *facts) aboutOn(a *app, n node.Name) About {
 	if n != m.cfg.Self {
 		return m.reportOf(a, n).About
 	}

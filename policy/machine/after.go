@@ -14,7 +14,7 @@ import (
 
 // needs returns the apps that must run before this app starts. For a member of a group (see together.go),
 // the result includes the dependencies of all later members.
-func (m *Machine) needs(a *app) (needed []*app) {
+func (m *facts) needs(a *app) (needed []*app) {
 	names := a.After
 	for _, b := range m.later(a) {
 		names = slices.Concat(names, b.After)
@@ -29,7 +29,7 @@ func (m *Machine) needs(a *app) (needed []*app) {
 
 // awaitedApp returns a dependency of the app that runs nowhere, stops, or is about to move. If there is
 // none, it returns nil.
-func (m *Machine) awaitedApp(a *app) *app {
+func (m *facts) awaitedApp(a *app) *app {
 	for _, b := range m.needs(a) {
 		if m.runsOnUnheardNode(m.head(b)) {
 			continue
@@ -43,7 +43,7 @@ func (m *Machine) awaitedApp(a *app) *app {
 }
 
 // isAskedFor reports whether a live node has asked to take the app over.
-func (m *Machine) isAskedFor(a *app) bool { return a.Spec != nil && a.rec != nil && m.live(a.rec.Next) }
+func (m *facts) isAskedFor(a *app) bool { return a.Spec != nil && a.rec != nil && m.live(a.rec.Next) }
 
 // waited names the dependency that the app has last waited for, while its record had this revision.
 type waited struct {
@@ -54,19 +54,19 @@ type waited struct {
 // runsOnUnheardNode reports whether the record says that the app runs and stays on a node whose heartbeats
 // don't arrive here. That node must have renewed its lease since, so only the link to it is broken. Other
 // nodes may hear that node, and would wait for ever if this node did not trust the record.
-func (m *Machine) runsOnUnheardNode(a *app) bool {
+func (m *facts) runsOnUnheardNode(a *app) bool {
 	if !m.isRunning(a) || a.isStopped() || a.startedAgain() || m.live(a.rec.Next) || a.silence.session != a.rec.Owner.Session {
 		return false
 	}
-	return m.member(a.rec.Owner.Node).unchangedSince > a.silence.since.Add(m.cfg.Lease.Renew) // a dead node's last renewal may arrive late
+	return m.knownOf(a.rec.Owner.Node).unchangedSince > a.silence.since.Add(m.cfg.Lease.Renew) // a dead node's last renewal may arrive late
 }
 
 // groupIsStoppingOn reports whether node n is stopping the app, or another member of the app's group.
-func (m *Machine) groupIsStoppingOn(a *app, n node.Name) bool {
+func (m *facts) groupIsStoppingOn(a *app, n node.Name) bool {
 	return slices.ContainsFunc(m.groupOrSelf(a), func(b *app) bool { return m.isStoppingOn(b, n) })
 }
 
-func (m *Machine) isStoppingOn(a *app, n node.Name) bool {
+func (m *facts) isStoppingOn(a *app, n node.Name) bool {
 	if n == m.cfg.Self {
 		return a.run != nil && a.run.stopping() || a.run.isFrozen() || a.hasDoubtfulEnd()
 	}
@@ -75,7 +75,7 @@ func (m *Machine) isStoppingOn(a *app, n node.Name) bool {
 
 // refuseEarlyStart refuses a start if a dependency could be started on this node but has not been, or if
 // a dependency is stopped in the whole cluster.
-func (m *Machine) refuseEarlyStart(a *app) *Refusal {
+func (m *facts) refuseEarlyStart(a *app) *Refusal {
 	for _, b := range m.needs(a) {
 		started := func(b *app) bool { return b.Start && m.phase == PhaseSyncing || b.started }
 		if !started(b) && !slices.ContainsFunc(m.group(b), started) && m.undefined(b) == nil && (b.Spec == nil || b.listed(m.cfg.Self)) {
@@ -87,7 +87,7 @@ func (m *Machine) refuseEarlyStart(a *app) *Refusal {
 
 // refuseStoppedDependency returns nil unless a dependency is stopped in the whole cluster. A standby of
 // that dependency still counts as started, so only the record shows the stop.
-func (m *Machine) refuseStoppedDependency(a *app) *Refusal {
+func (m *facts) refuseStoppedDependency(a *app) *Refusal {
 	if m.phase != PhaseUp || m.bucket.lost != "" { // --start is still to come, or the mirror may be outdated
 		return nil
 	}
@@ -100,7 +100,7 @@ func (m *Machine) refuseStoppedDependency(a *app) *Refusal {
 }
 
 // refuseNeverStartedDependency refuses a start in the whole cluster if nobody has ever started a dependency.
-func (m *Machine) refuseNeverStartedDependency(a *app) *Refusal {
+func (m *facts) refuseNeverStartedDependency(a *app) *Refusal {
 	for _, b := range m.needs(a) {
 		if head := m.head(b); b.Spec != nil && head.rec == nil && len(m.startedOn(head)) == 0 && !m.runOrder(b).Is(policy.OrderStart) {
 			return needsStart(a, b)
@@ -110,7 +110,7 @@ func (m *Machine) refuseNeverStartedDependency(a *app) *Refusal {
 }
 
 // refuseWaitForDependency ends the wait of a start in the whole cluster if a dependency is stopped or can't run now.
-func (m *Machine) refuseWaitForDependency(a *app) *Refusal {
+func (m *facts) refuseWaitForDependency(a *app) *Refusal {
 	refusal := m.refuseStoppedDependency(a)
 	b := m.awaitedApp(a)
 	if refusal != nil || b == nil || b.Spec == nil {
@@ -123,7 +123,7 @@ func (m *Machine) refuseWaitForDependency(a *app) *Refusal {
 }
 
 // localAppIsStopped reports whether the app is local, has a command on this node, and is started on no node.
-func (m *Machine) localAppIsStopped(a *app) bool {
+func (m *facts) localAppIsStopped(a *app) bool {
 	return a.Spec == nil && a.Defined && !a.started && len(m.startedOn(a)) == 0
 }
 
@@ -133,14 +133,14 @@ func needsStart(a, dependency *app) *Refusal {
 
 // refuseEarlyTakeover returns the refusal for the takeover of an app whose dependency does not run. Call
 // it only if awaitedApp is not nil.
-func (m *Machine) refuseEarlyTakeover(a *app) *Refusal {
+func (m *facts) refuseEarlyTakeover(a *app) *Refusal {
 	b := m.awaitedApp(a)
 	return refuse(RefuseNotRunning, "%s. See: regent why %s", m.startsOnlyAfter(a, b, "does not run"), b.App)
 }
 
 // startsOnlyAfter says that the app needs a dependency, and what is wrong with it. If the dependency
 // is neither stopped nor on its way, the sentence ends with otherwise.
-func (m *Machine) startsOnlyAfter(a, dependency *app, otherwise string) string {
+func (m *facts) startsOnlyAfter(a, dependency *app, otherwise string) string {
 	state := otherwise
 	switch b := m.head(dependency); {
 	case b.Spec == nil || b.rec == nil:

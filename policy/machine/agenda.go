@@ -32,8 +32,6 @@ type agenda struct {
 	needed    map[*app]*app // see movingDependant; nil until its first use in a round
 	urgent    map[*app]bool // see isAwaitedByPerson; the same
 
-	waitsUntil Instant // the earliest time for which the decisions about one app have waited; 0: none
-
 	held      []*app
 	stirred   bool    // an app or a node has changed since the held apps were decided
 	due       Instant // the earliest time for which an app has waited since then; 0: none
@@ -138,7 +136,7 @@ func (m *Machine) touchInstancesOf(mb *member) {
 	}
 }
 
-func (m *Machine) hasChanged(s policy.Slot) bool { return !s.Empty() && m.member(s.Node).changed }
+func (m *facts) hasChanged(s policy.Slot) bool { return !s.Empty() && m.knownOf(s.Node).changed }
 
 // closeAgenda takes the apps at rest off the agenda. It runs after the last round of a step.
 func (m *Machine) closeAgenda() {
@@ -209,7 +207,7 @@ func (m *Machine) isSettled(a *app, held bool) bool {
 }
 
 // runsOnFirstChoice reports whether the owner is up, and no node is better. A pause then holds nothing back.
-func (m *Machine) runsOnFirstChoice(a *app) bool {
+func (m *facts) runsOnFirstChoice(a *app) bool {
 	return slices.Contains(a.Spec.Groups[0], m.liveOwner(a))
 }
 
@@ -219,7 +217,9 @@ func (m *Machine) CheckRest() error {
 	if m.dirty || m.phase == PhaseLeft {
 		return nil
 	}
-	defer func(at, due Instant) { m.wakeAt, m.agenda.due = at, due }(m.wakeAt, m.agenda.due)
+	defer func(w wakeups, due Instant) { m.wakeups, m.agenda.due = w, due }(m.wakeups, m.agenda.due)
+	m.collectWakeups()
+	defer m.ignoreWakeups()
 	for _, a := range m.apps {
 		if now := m.steerer.steeringOf(m, a); !reflect.DeepEqual(now, a.steering) {
 			return fmt.Errorf("%w: the data of %s has missed a change: %s", ErrInvariant, a.App, difference(a.steering, now))

@@ -147,7 +147,7 @@ func (m *Machine) checkInstances(mb *member, b *Heartbeat) {
 
 // provesSecondInstance reports whether a heartbeat proves that its sender still ran an older claim
 // when the owner's instance was up.
-func (m *Machine) provesSecondInstance(a *app, b *Heartbeat, ab *AppHeartbeat) bool {
+func (m *facts) provesSecondInstance(a *app, b *Heartbeat, ab *AppHeartbeat) bool {
 	rec, l := a.rec, &a.alarms
 	switch {
 	case rec == nil || rec.Owner.Empty() || !l.up || l.owner != rec.Owner.Nonce || m.ended(rec.Owner):

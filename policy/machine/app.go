@@ -137,7 +137,7 @@ func (m *Machine) decideApps() {
 }
 
 func (m *Machine) decideAbout(a *app) {
-	m.agenda.waitsUntil = 0
+	m.wakeups.forApp = 0
 	a.queue = queue{}
 	m.compareReach(a)
 	m.forgetCrashes(a)
@@ -150,7 +150,7 @@ func (m *Machine) decideAbout(a *app) {
 		m.decideApp(a)
 	}
 	a.attempt = m.nextAttempt(a)
-	a.waits, m.agenda.due = m.agenda.waitsUntil != 0, earlier(m.agenda.due, m.agenda.waitsUntil)
+	a.waits, m.agenda.due = m.wakeups.forApp != 0, earlier(m.agenda.due, m.wakeups.forApp)
 }
 
 func (m *Machine) decideApp(a *app) {
@@ -158,7 +158,7 @@ func (m *Machine) decideApp(a *app) {
 	m.followHead(a)
 	m.reconsider(a)
 	m.noteSlowStart(a)
-	m.keepingOf(a).decide()
+	m.keepingOf(a).decide(m)
 	m.decideRecheck(a)
 	m.supervise(a)
 	m.watchOwner(a)
@@ -220,12 +220,12 @@ func (m *Machine) decideWrite(a *app) {
 }
 
 // onlyWatches reports whether this node is outside the app's list, and has no reason to write its record.
-func (m *Machine) onlyWatches(a *app) bool {
+func (m *facts) onlyWatches(a *app) bool {
 	return a.rec != nil && !m.belongsHere(a) && a.order == orderNone && !m.orderIsDue(a) && !m.outdated(a) && !m.owns(a) && !m.mine(a.rec.Next)
 }
 
 // mayWriteApps reports whether this node may change the records of apps.
-func (m *Machine) mayWriteApps() bool {
+func (m *facts) mayWriteApps() bool {
 	return m.active() && !m.lease.BucketGone() && m.mayWrite() && m.spec.settled()
 }
 
@@ -249,7 +249,7 @@ func (m *Machine) write(a *app, op Op, change func(*policy.AppRecord)) *request 
 	return r
 }
 
-func (m *Machine) slot() policy.Slot {
+func (m *facts) slot() policy.Slot {
 	return policy.Slot{Node: m.cfg.Self, Session: m.lease.Session(), SRev: m.lease.Rev()}
 }
 
@@ -305,16 +305,16 @@ func (r *appRecord) isStopped() bool { return r.rec != nil && r.rec.Want == poli
 func (r *appRecord) startedAgain() bool { return r.rec != nil && r.rec.First != policy.FirstNone }
 
 // owns reports whether the record names this node's current session as the owner.
-func (m *Machine) owns(a *app) bool { return a.rec != nil && m.mine(a.rec.Owner) }
+func (m *facts) owns(a *app) bool { return a.rec != nil && m.mine(a.rec.Owner) }
 
 // ownsByClaim reports whether the record names this node's acknowledged claim, and not only its
 // session.
-func (m *Machine) ownsByClaim(a *app) bool {
+func (m *facts) ownsByClaim(a *app) bool {
 	return m.owns(a) && a.claim != nil && a.claim.nonce == a.rec.Owner.Nonce
 }
 
 // isRunning reports whether the record says that the app runs, in a session that has not ended.
-func (m *Machine) isRunning(a *app) bool {
+func (m *facts) isRunning(a *app) bool {
 	return a.rec != nil && a.rec.Phase == policy.PhaseRunning && m.live(a.rec.Owner)
 }
 
@@ -360,6 +360,7 @@ func (m *Machine) learnApp(c policy.Record) {
 	}
 	a.yieldToCommand(c.App)
 	a.rec, a.last, a.missing = c.App, c.App, 0
+	m.addNodesOf(c.App)
 	m.noteEpoch(a, c.App.High)
 	if c.App.First != policy.FirstNone && !m.owns(a) && !m.mine(c.App.Next) && a.started {
 		m.heartbeat.changed = a.fitness.Commanded() || m.heartbeat.changed // the app was started again, so this node may try again

@@ -26,7 +26,7 @@ func (m *Machine) decideBarrier() {
 }
 
 // missing lists the nodes for which the barrier still waits.
-func (m *Machine) missing() []node.Name {
+func (m *facts) missing() []node.Name {
 	if m.phase != PhaseSyncing {
 		return nil
 	}
@@ -34,7 +34,7 @@ func (m *Machine) missing() []node.Name {
 }
 
 // absent lists the nodes of a sync list that are down. This node counts as up, a hidden one as down.
-func (m *Machine) absent(list []node.Name) []node.Name {
+func (m *facts) absent(list []node.Name) []node.Name {
 	var out []node.Name
 	for _, n := range list {
 		mb := m.memberOf[n]
@@ -52,7 +52,7 @@ func (in RefusedBy) apply(m *Machine) {
 	}
 }
 
-func (m *Machine) describeAbsent(nodes []node.Name) (texts []string) {
+func (m *facts) describeAbsent(nodes []node.Name) (texts []string) {
 	for _, n := range nodes {
 		if mb := m.memberOf[n]; mb != nil && mb.otherCookie {
 			n += " (refused: other cookie)"

@@ -94,12 +94,12 @@ func (m *Machine) mayClaim(a *app) bool {
 
 // mayLackAClaim reports whether a recovery may have lost the record's latest claim. A recovery raises the epoch
 // of each record that it has, and the others are created again.
-func (m *Machine) mayLackAClaim(rec *policy.AppRecord) bool {
+func (m *facts) mayLackAClaim(rec *policy.AppRecord) bool {
 	return rec.High >= rec.Owner.Epoch+policy.EpochGap || rec.High <= m.bucket.floor
 }
 
 // belongsHere reports whether this node is in the app's list. A job also follows a service that stays on a node outside the list.
-func (m *Machine) belongsHere(a *app) bool {
+func (m *facts) belongsHere(a *app) bool {
 	return a.listed(m.cfg.Self) || m.serviceOf(a) != nil && m.owns(m.placer(a))
 }
 
@@ -118,7 +118,7 @@ func (m *Machine) freeByRecord(a *app) bool {
 
 // nextGoesFirst reports whether this node must leave the app to another live node that has asked to take
 // it over (AppRecord.Next). That node has one lease period to claim the app.
-func (m *Machine) nextGoesFirst(a *app) bool {
+func (m *facts) nextGoesFirst(a *app) bool {
 	n := a.rec.Next
 	return m.live(n) && !m.mine(n) && !m.passed(a.since.Add(m.cfg.Lease.TTL))
 }
@@ -165,7 +165,7 @@ func (m *Machine) writeClaim(a *app, op Op, c *claim, change func(*policy.AppRec
 // startType returns the start type to pass to the app: {failover, N} if the owner N has died, {takeover,
 // N} if N has passed the app on, else normal. If the app was released, its record already says which. Not
 // every app is told of a failover: see tellsFailover.
-func (m *Machine) startType(a *app) (policy.StartType, node.Name) {
+func (m *facts) startType(a *app) (policy.StartType, node.Name) {
 	rec := a.rec
 	switch head := m.head(a); {
 	case head != a && head.tellsFailover() == a.tellsFailover():
@@ -188,7 +188,7 @@ func (m *Machine) startType(a *app) (policy.StartType, node.Name) {
 func (a *app) tellsFailover() bool { return a.Spec.FullStart || len(a.Spec.StartPhases) > 0 }
 
 // claimed returns the history event for an acknowledged claim.
-func (m *Machine) claimed(a *app, r *request, how string) audit.Event {
+func (m *facts) claimed(a *app, r *request, how string) audit.Event {
 	c := r.claim
 	return audit.Event{
 		Type: audit.Claimed, App: a.App, Node: m.cfg.Self, From: r.old.Owner.Node, Epoch: c.epoch,

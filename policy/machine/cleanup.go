@@ -114,7 +114,7 @@ func (m *Machine) resetResult(a *app) (bool, *Refusal) {
 }
 
 // refuseUnclean returns nil unless the app's cleanup has failed here.
-func (m *Machine) refuseUnclean(a *app) *Refusal {
+func (m *facts) refuseUnclean(a *app) *Refusal {
 	if a = m.unclean(a); a == nil {
 		return nil
 	}
@@ -123,7 +123,7 @@ func (m *Machine) refuseUnclean(a *app) *Refusal {
 
 // awaitsReset reports whether the app's cleanup has failed here and no other node can run the app
 // instead. The app then needs "regent reset".
-func (m *Machine) awaitsReset(a *app) bool {
+func (m *facts) awaitsReset(a *app) bool {
 	return m.unclean(a) != nil && (a.Spec == nil ||
 		a.order == orderNone && m.liveOwner(a) == "" && !m.anyCandidate(a, status.StandingSyncing, status.StandingUnstarted, status.StandingNoSession))
 }
@@ -137,7 +137,7 @@ func describeUnclean(app policy.App, n node.Name, why string, f fault.Fault) str
 }
 
 // unclean returns the last app of the app's group whose cleanup has failed here, or nil.
-func (m *Machine) unclean(a *app) *app {
+func (m *facts) unclean(a *app) *app {
 	for _, b := range slices.Backward(append([]*app{a}, m.group(a)...)) {
 		if b.fitness.CleanupError() != "" {
 			return b
@@ -147,7 +147,7 @@ func (m *Machine) unclean(a *app) *app {
 }
 
 // uncleanNote returns the note for a release of the app. Only a group's head gets one.
-func (m *Machine) uncleanNote(a *app) (note policy.Unclean) {
+func (m *facts) uncleanNote(a *app) (note policy.Unclean) {
 	for _, b := range m.groupOrSelf(a) {
 		if b.fitness.CleanupError() != "" && !note.Blocks && m.head(a) == a && a.rec != nil {
 			note = policy.Unclean{Node: m.cfg.Self, Epoch: a.rec.Owner.Epoch, Error: b.fitness.CleanupError(), Blocks: b.CleanupBlocks, Disk: m.cfg.Disk, Fault: b.fitness.CleanupFault()}
@@ -157,7 +157,7 @@ func (m *Machine) uncleanNote(a *app) (note policy.Unclean) {
 }
 
 // owesBlock reports whether this node must release the app before it closes its session.
-func (m *Machine) owesBlock(a *app) bool {
+func (m *facts) owesBlock(a *app) bool {
 	return m.ownsByClaim(a) && m.uncleanNote(m.head(a)).Blocks && m.lease.Valid(m.now)
 }
 
@@ -199,7 +199,7 @@ func (a *app) refuseByNote() *Refusal {
 }
 
 // withCleanupResult makes a finished command fail if it has stopped an app whose cleanup has then failed.
-func (m *Machine) withCleanupResult(c *call, result *Refusal) *Refusal {
+func (m *facts) withCleanupResult(c *call, result *Refusal) *Refusal {
 	everywhere, stops := c.Verb == VerbTakeover || c.All || c.Cluster, slices.Contains([]Verb{VerbTakeover, VerbStop, VerbRestart, VerbPermit}, c.Verb)
 	for _, a := range append(slices.Clip(c.moved), c.app) {
 		switch {

@@ -21,14 +21,14 @@ import (
 // stop can't start the app. That node must read the app's record first, finds the serial, and waits (mayWant).
 
 // runOrder returns the latest start or stop of the app in the whole cluster, or nil.
-func (m *Machine) runOrder(a *app) *policy.Order {
+func (m *facts) runOrder(a *app) *policy.Order {
 	if service := m.serviceOf(a); service != nil && !m.isStoppedAlone(a) {
 		a = service[0]
 	}
 	return m.groupOrder(a, policy.KeyRun)
 }
 
-func (m *Machine) isOrderedToStop(a *app) bool { return m.runOrder(a).Is(policy.OrderStop) }
+func (m *facts) isOrderedToStop(a *app) bool { return m.runOrder(a).Is(policy.OrderStop) }
 
 // followOrder makes this node a standby of the app after a start, and stops the app here after a stop.
 func (m *Machine) followOrder(a *app) {
@@ -39,7 +39,7 @@ func (m *Machine) followOrder(a *app) {
 	if m.spec.inForce() {
 		m.completeGroupStop(a, o)
 	} else if !m.spec.settled() { // the cluster may not have the group that this node's file has
-		o = orderAbout(m, policy.KeyRun, a.App)
+		o = orderAbout(&m.facts, policy.KeyRun, a.App)
 	}
 	if o == nil || m.phase != PhaseUp || a.dropped || m.follows(a) {
 		return
@@ -53,7 +53,7 @@ func (m *Machine) followOrder(a *app) {
 }
 
 // mayHaveBeenStopped reports whether the app's damaged order may be a stop. A local app has no record that tells.
-func (m *Machine) mayHaveBeenStopped(a *app) bool {
+func (m *facts) mayHaveBeenStopped(a *app) bool {
 	return a.Spec == nil && m.spec.settled() || m.carriedOut(a) > 0 && a.isStopped()
 }
 
@@ -63,7 +63,7 @@ const groupWriteMax = 2 * time.Second
 // completeGroupStop gives a member the stop of its group, if the node of the command has not done so. That node
 // may have died. The member must stay stopped when it leaves the group.
 func (m *Machine) completeGroupStop(a *app, o *policy.Order) {
-	if own := orderAbout(m, policy.KeyRun, a.App); !o.Is(policy.OrderStop) || own != nil && own.Serial >= o.Serial {
+	if own := orderAbout(&m.facts, policy.KeyRun, a.App); !o.Is(policy.OrderStop) || own != nil && own.Serial >= o.Serial {
 		return
 	}
 	if m.passed(m.orderRecord(o.Key()).since.Add(groupWriteMax)) {
@@ -75,7 +75,7 @@ func (m *Machine) completeGroupStop(a *app, o *policy.Order) {
 }
 
 // hasFollowed reports whether this node has followed the order. The app's group may have changed since then.
-func (m *Machine) hasFollowed(a *app, o *policy.Order) bool {
+func (m *facts) hasFollowed(a *app, o *policy.Order) bool {
 	return slices.ContainsFunc(m.groupOrSelf(a), func(b *app) bool { return b.followed == o.Serial })
 }
 
@@ -96,13 +96,13 @@ func (m *Machine) wasForOneCopy(a *app, start *policy.Order) bool {
 	return a.Spec == nil && old != nil && old.Order == start.Serial
 }
 
-func (m *Machine) mayBeOrderedToStart(a *app) bool {
+func (m *facts) mayBeOrderedToStart(a *app) bool {
 	return !m.cfg.Hidden && m.spec.settled() && m.undefined(a) == nil && (a.Spec == nil || a.listed(m.cfg.Self))
 }
 
 // isNews reports whether this node was a part of the cluster when the app's order was given.
-func (m *Machine) isNews(a *app) bool {
-	return m.lease.Session() != "" && m.orderRecord(policy.Key{Kind: policy.KeyRun, Name: m.runOrder(a).Name}).rev > m.lease.FirstRev()
+func (m *facts) isNews(a *app) bool {
+	return m.lease.Session() != "" && m.recordOfOrder(policy.Key{Kind: policy.KeyRun, Name: m.runOrder(a).Name}).rev > m.lease.FirstRev()
 }
 
 func (m *Machine) followStart(a *app, o *policy.Order) {
@@ -160,7 +160,7 @@ func (m *Machine) startDespiteStop(a *app, c *call) *Refusal {
 	return nil
 }
 
-func (m *Machine) refuseStartOnBarredNode(a *app) *Refusal {
+func (m *facts) refuseStartOnBarredNode(a *app) *Refusal {
 	why := "is drained"
 	if !a.permitted {
 		why = "has no permission"
@@ -183,17 +183,17 @@ func (m *Machine) continueStart(c *call) (bool, *Refusal) {
 }
 
 // mayWant reports whether this node may write that the app should run, after a start on this node alone.
-func (m *Machine) mayWant(a *app) bool {
+func (m *facts) mayWant(a *app) bool {
 	o := cmp.Or(m.runOrder(a), &policy.Order{})
 	if m.carriedOut(a) > o.Serial && m.bucket.seq < a.rev { // the mirror may lack a stop
-		m.bucket.watched = true
+		m.collector.awaitChange()
 		return false
 	}
 	return !o.Is(policy.OrderStop)
 }
 
 // carriedOut returns the serial of the last order in the app's record, or 0.
-func (m *Machine) carriedOut(a *app) int64 {
+func (m *facts) carriedOut(a *app) int64 {
 	if a.rec == nil || policy.ImpossibleSerial(a.rec.Order, m.cfg.Wall()) {
 		return 0
 	}
@@ -202,7 +202,7 @@ func (m *Machine) carriedOut(a *app) int64 {
 
 // orderIsDue reports whether this node should carry the app's start or stop into the app's record. A stop
 // is also due if an older regent has undone it.
-func (m *Machine) orderIsDue(a *app) bool {
+func (m *facts) orderIsDue(a *app) bool {
 	o := m.runOrder(a)
 	if o == nil || o.Is(policy.OrderUnstop) || a.dropped || m.follows(a) || !a.listed(m.cfg.Self) && o.Node != m.cfg.Self && !m.owns(a) {
 		return false
@@ -232,14 +232,14 @@ func (m *Machine) carryOutOrder(a *app) {
 }
 
 // isUsedUp reports whether a member has carried out the start before it joined the group, and has stopped since.
-func (m *Machine) isUsedUp(a *app, start *policy.Order) bool {
+func (m *facts) isUsedUp(a *app, start *policy.Order) bool {
 	stopped := func(b *app) bool { return m.carriedOut(b) >= start.Serial && b.isStopped() }
 	return (a.rec == nil || a.isStopped()) && slices.ContainsFunc(m.later(a), stopped)
 }
 
 // refuseClusterStart refuses a start if no node that is up has a command for the app, or if the app needs
 // one that is not started.
-func (m *Machine) refuseClusterStart(a *app) *Refusal {
+func (m *facts) refuseClusterStart(a *app) *Refusal {
 	if a.Spec == nil {
 		return cmp.Or(m.undefined(a), m.refuseEarlyStart(a), m.refuseNeverStartedDependency(a))
 	}
@@ -294,18 +294,18 @@ func (m *Machine) clusterStartResult(a *app, c *call) (bool, *Refusal) {
 }
 
 // awaitsTakeover reports whether a better node is about to ask for the app, now that it is started there.
-func (m *Machine) awaitsTakeover(a *app, c *call) bool {
+func (m *facts) awaitsTakeover(a *app, c *call) bool {
 	stays := a.order != orderStop && !m.mustLeave(a, a.rec.Owner.Node)
 	return m.knowsRecordOf(a) && stays && m.betterNodeWillAsk(a, m.chosen(a, m.countWeights())) && !m.passed(c.at.Add(m.cfg.Lease.TTL))
 }
 
 // anyMayRun reports whether some node can run the app now, or as soon as it has joined the cluster.
-func (m *Machine) anyMayRun(a *app) bool {
+func (m *facts) anyMayRun(a *app) bool {
 	return m.anyCandidate(a, status.StandingNoSession, status.StandingUnchecked)
 }
 
 // localStartResult waits until each copy of a local app is up or has failed.
-func (m *Machine) localStartResult(a *app) (bool, *Refusal) {
+func (m *facts) localStartResult(a *app) (bool, *Refusal) {
 	var failure *Refusal
 	for _, n := range m.nodesThatAreUp() {
 		r := m.reportOf(a, n)
@@ -330,7 +330,7 @@ func (m *Machine) localStartResult(a *app) (bool, *Refusal) {
 
 // isGoneEverywhere reports whether a stop is in the app's record, and the app's processes are gone. For a
 // local app, that is known only of the nodes that are up.
-func (m *Machine) isGoneEverywhere(a *app) bool {
+func (m *facts) isGoneEverywhere(a *app) bool {
 	if a.Spec == nil {
 		return len(m.nodesWhere(a, a.run != nil, func(ab AppHeartbeat) bool { return ab.Running })) == 0
 	}

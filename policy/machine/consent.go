@@ -18,7 +18,7 @@ import (
 // has chosen that time.
 
 // refuseResume refuses to end a pause if an app would then start on an incomplete copy.
-func (m *Machine) refuseResume(c *call) *Refusal {
+func (m *facts) refuseResume(c *call) *Refusal {
 	if c.LoseData {
 		return nil
 	}
@@ -42,7 +42,7 @@ func (m *Machine) refuseResume(c *call) *Refusal {
 }
 
 // refuseUndrain refuses to end a drain if an app would then start on the node's incomplete copy.
-func (m *Machine) refuseUndrain(c *call) *Refusal {
+func (m *facts) refuseUndrain(c *call) *Refusal {
 	n := c.Node
 	if c.LoseData || !m.isDrained(n) {
 		return nil
@@ -67,7 +67,7 @@ type dataLoss struct {
 }
 
 // refuseToRelease names every app, because --lose-data accepts all of the losses at once.
-func (m *Machine) refuseToRelease(losses []dataLoss, command string) *Refusal {
+func (m *facts) refuseToRelease(losses []dataLoss, command string) *Refusal {
 	if len(losses) == 0 {
 		return nil
 	}
@@ -90,7 +90,7 @@ func (m *Machine) refuseToRelease(losses []dataLoss, command string) *Refusal {
 		status.Join(lists, "; "), status.Join(holders, " and "), command)
 }
 
-func (m *Machine) refuseOneLoss(h holding, n node.Name, command string) *Refusal {
+func (m *facts) refuseOneLoss(h holding, n node.Name, command string) *Refusal {
 	loss := h.wouldLose(n)
 	if m.dataOn(h.app, n).State == appdata.Pending {
 		loss = fmt.Sprintf("%s has not checked its data yet, so %s may lose its latest writes on %s", n, h.app.App, h.holder)
@@ -101,7 +101,7 @@ func (m *Machine) refuseOneLoss(h holding, n node.Name, command string) *Refusal
 }
 
 // awaitsStartSomewhere reports whether the app should run, has no owner that is heard, and decides for itself where it starts.
-func (m *Machine) awaitsStartSomewhere(a *app) bool {
+func (m *facts) awaitsStartSomewhere(a *app) bool {
 	if a.Spec == nil || a.rec == nil || m.follows(a) {
 		return false
 	}
@@ -109,7 +109,7 @@ func (m *Machine) awaitsStartSomewhere(a *app) bool {
 }
 
 // endsLastPause reports whether the app is paused, and would not be after this resume.
-func (m *Machine) endsLastPause(c *call, a *app) bool {
+func (m *facts) endsLastPause(c *call, a *app) bool {
 	all := orderAbout(m, policy.KeyPause, "").Is(policy.OrderPause)
 	own := m.groupOrder(a, policy.KeyPause).Is(policy.OrderPause)
 	if c.app == nil {
@@ -119,7 +119,7 @@ func (m *Machine) endsLastPause(c *call, a *app) bool {
 }
 
 // mayTakeAfterDrain errs towards yes: the report of a drained node hides most of its other obstacles.
-func (m *Machine) mayTakeAfterDrain(a *app, n node.Name) bool {
+func (m *facts) mayTakeAfterDrain(a *app, n node.Name) bool {
 	if held := m.heldOn(a); held != "" && held != n || !a.listed(n) {
 		return false
 	}
@@ -130,14 +130,14 @@ func (m *Machine) mayTakeAfterDrain(a *app, n node.Name) bool {
 }
 
 // ableButForData returns the nodes that could run the app now, or in a moment, if any copy were good enough.
-func (m *Machine) ableButForData(a *app) []node.Name {
+func (m *facts) ableButForData(a *app) []node.Name {
 	return slices.DeleteFunc(slices.Clone(a.Spec.Nodes()), func(n node.Name) bool {
 		return !m.isAble(a, n, status.StandingIncomplete, status.StandingNoSession, status.StandingUnchecked)
 	})
 }
 
 // isFitOn reports whether node n has found data that the app's group can start on, and has not failed to run it.
-func (m *Machine) isFitOn(a *app, n node.Name) bool {
+func (m *facts) isFitOn(a *app, n node.Name) bool {
 	return !m.failedOn(a, n) && !slices.ContainsFunc(m.groupOrSelf(a), func(b *app) bool {
 		state := m.dataOn(b, n).State
 		return state != appdata.Fit && (b.HasData || state != "")
@@ -145,7 +145,7 @@ func (m *Machine) isFitOn(a *app, n node.Name) bool {
 }
 
 // mayLack is like lostByMove, but also counts the data at which node n has not looked yet, unless the app was last there.
-func (m *Machine) mayLack(a *app, n node.Name) []holding {
+func (m *facts) mayLack(a *app, n node.Name) []holding {
 	lacked, last := m.lostByMove(a, n), a.lastNode()
 	for _, b := range m.groupOrSelf(a) {
 		if m.dataOn(b, n).State == appdata.Pending && last != "" && last != n {
@@ -156,7 +156,7 @@ func (m *Machine) mayLack(a *app, n node.Name) []holding {
 }
 
 // lostInTheEnd returns data that node n would give up sooner or later, unless a holder returns. Otherwise the result is empty.
-func (m *Machine) lostInTheEnd(paused bool, a *app, n node.Name) (lost []dataLoss) {
+func (m *facts) lostInTheEnd(paused bool, a *app, n node.Name) (lost []dataLoss) {
 	for _, h := range m.mayLack(a, n) {
 		fate := m.fateOf(h)
 		if fate == appdata.Present && m.reportOf(h.app, h.holder).phase == "" { // its lease may be about to end

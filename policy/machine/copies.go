@@ -18,12 +18,12 @@ import (
 
 // keeping is a group with its jobs, seen from this node.
 type keeping struct {
-	m    *Machine
+	m    *facts
 	head *app
 	kept []*app // the members whose copies regent keeps
 }
 
-func (m *Machine) keepingOf(a *app) keeping {
+func (m *facts) keepingOf(a *app) keeping {
 	k := keeping{m: m, head: m.placer(a)}
 	all := m.joined(a)
 	if all == nil && a.isKept() {
@@ -114,8 +114,8 @@ func (k keeping) roundFor(b *app) appdata.Round {
 }
 
 // decide begins, continues or ends the move.
-func (k keeping) decide() {
-	m, move := k.m, &k.head.move
+func (k keeping) decide(m *Machine) {
+	move := &k.head.move
 	before := *move
 	if len(k.kept) > 0 && k.leaves() {
 		now := time.Duration(m.now)

@@ -54,7 +54,7 @@ func (m *Machine) countCrash(a *app, e *runEnd) Instant {
 }
 
 // hasNextNode reports whether another node would start the app at once if this node released it.
-func (m *Machine) hasNextNode(a *app) bool {
+func (m *facts) hasNextNode(a *app) bool {
 	head := m.head(a)
 	takes := func(n node.Name) bool {
 		return n != m.cfg.Self && m.isAble(head, n, status.StandingFailed) && (!m.failedOn(head, n) || m.retryIsDue(head, n))
@@ -170,12 +170,12 @@ func (a *app) isBetweenRuns() bool {
 
 // hasFollowerDown reports whether the app is a group's head, and a follower is not healthy. The head holds the
 // pause of the whole group, so it must not forget that pause while only the head is healthy.
-func (m *Machine) hasFollowerDown(a *app) bool {
+func (m *facts) hasFollowerDown(a *app) bool {
 	return !m.follows(a) && slices.ContainsFunc(m.later(a), func(b *app) bool { return !m.isHealthy(b) })
 }
 
 // isHealthy reports whether an instance of the app has completed its start and still runs, and its health check does not fail.
-func (m *Machine) isHealthy(a *app) bool {
+func (m *facts) isHealthy(a *app) bool {
 	switch r := a.run; {
 	case r != nil:
 		return r.up && r.goneAt == 0 && r.condition.Check == ""
@@ -187,7 +187,7 @@ func (m *Machine) isHealthy(a *app) bool {
 }
 
 // allFailed reports whether the app has failed on every node where it is started.
-func (m *Machine) allFailed(a *app) bool {
+func (m *facts) allFailed(a *app) bool {
 	return !slices.ContainsFunc(m.startedOn(a), func(n node.Name) bool {
 		return !m.failedOn(a, n) || n != m.cfg.Self && a.startedAgain()
 	})

@@ -17,7 +17,7 @@ type CrashReport struct {
 	Next     policy.Time `json:"next,omitempty"` // when the node's pause is over
 }
 
-func (m *Machine) crashReport(a *app) CrashReport {
+func (m *facts) crashReport(a *app) CrashReport {
 	c := a.crashes.Summary()
 	r := CrashReport{Last: c.Last, Down: c.Down, Loop: a.fitness.FailedBy(fitness.CrashLoop), Restarts: c.Restarts, Recurs: c.Recurs}
 	if next := m.nextAttempt(a); next.at > m.now {
@@ -32,7 +32,7 @@ type attempt struct {
 	wall policy.Time // computed only once, so that a step of the wall clock does not change the report
 }
 
-func (m *Machine) nextAttempt(a *app) attempt {
+func (m *facts) nextAttempt(a *app) attempt {
 	var at Instant
 	switch {
 	case !a.started || !a.permitted || a.run != nil:
@@ -52,11 +52,11 @@ func (m *Machine) nextAttempt(a *app) attempt {
 }
 
 // startUndoneOn reports whether a failed start on node n has ended the start command.
-func (m *Machine) startUndoneOn(a *app, n node.Name) bool {
+func (m *facts) startUndoneOn(a *app, n node.Name) bool {
 	return m.failedOn(m.head(a), n) && (!m.reportOf(m.head(a), n).Started || m.runOrder(a).Is(policy.OrderStart))
 }
 
 // wallAt returns what the wall clock showed at an instant.
-func (m *Machine) wallAt(t Instant) policy.Time {
+func (m *facts) wallAt(t Instant) policy.Time {
 	return m.cfg.Wall() - policy.Time(m.now.Sub(t).Milliseconds())
 }

@@ -63,12 +63,12 @@ func (m *Machine) reconsider(a *app) {
 }
 
 // neverRecorded reports whether the app never had a record, as far as anybody remembers.
-func (m *Machine) neverRecorded(a *app) bool {
+func (m *facts) neverRecorded(a *app) bool {
 	return a.rev == 0 && a.seen == 0 && m.heardEpoch(a) == 0
 }
 
 // mayRunUnseen reports whether the app may still run although its record is lost or damaged.
-func (m *Machine) mayRunUnseen(a *app) bool {
+func (m *facts) mayRunUnseen(a *app) bool {
 	if a.Spec == nil || a.rec != nil || m.neverRecorded(a) {
 		return false
 	}
@@ -102,7 +102,7 @@ func (m *Machine) decideMissing(a *app) {
 
 // unheardLeaseHolder reports whether another node has a live session, but is silent or has sent no full
 // heartbeat since the app's record was lost. Such a node may still run the app.
-func (m *Machine) unheardLeaseHolder(a *app) bool {
+func (m *facts) unheardLeaseHolder(a *app) bool {
 	return m.anyMember(func(mb *member) bool {
 		return mb.liveSession() != nil && (!mb.isUp() || mb.lastFullAt <= a.missing)
 	})
@@ -128,7 +128,7 @@ func (m *Machine) decideCreate(a *app) {
 
 // leavesCreationToOther reports whether this node has just booted, and a node that comes earlier by name has started the app
 // too. Otherwise all nodes would write all records at once, and most writes would be refused.
-func (m *Machine) leavesCreationToOther(a *app) bool {
+func (m *facts) leavesCreationToOther(a *app) bool {
 	creates := func(mb *member, ab *AppHeartbeat) bool {
 		return mb.name < m.cfg.Self && mb.isUp() && ab.Started && !mb.heartbeat.Hidden
 	}
@@ -157,7 +157,7 @@ func (m *Machine) recreate(a *app) {
 // unrecorded reports whether an instance runs here and its record is lost or damaged. This node
 // then writes the record again at once, even while it stops the app or itself. The others wait only
 // for a limited time (see quarantine).
-func (m *Machine) unrecorded(a *app) bool {
+func (m *facts) unrecorded(a *app) bool {
 	return a.rec == nil && !a.newer && a.claim != nil && a.run != nil &&
 		m.lease.Valid(m.now) && !m.lease.BucketGone() && m.mayWrite()
 }

@@ -48,7 +48,7 @@ func (a *app) dataReport() appdata.Report {
 }
 
 // dataOn returns an empty report for a node that is down.
-func (m *Machine) dataOn(a *app, n node.Name) appdata.Report {
+func (m *facts) dataOn(a *app, n node.Name) appdata.Report {
 	if n == m.cfg.Self {
 		return a.dataReport()
 	}
@@ -56,7 +56,7 @@ func (m *Machine) dataOn(a *app, n node.Name) appdata.Report {
 }
 
 // lacksData returns why the data keeps this node from claiming the app, or "".
-func (m *Machine) lacksData(a *app) (status.Standing, string) {
+func (m *facts) lacksData(a *app) (status.Standing, string) {
 	switch {
 	case !a.HasData && !m.othersNameData(a), !a.listed(m.cfg.Self), m.head(a).claim != nil:
 		return "", ""
@@ -84,7 +84,7 @@ func (m *Machine) lacksData(a *app) (status.Standing, string) {
 
 // awaitsSecondLook reports whether the first start waits for an equal or better node that has found its directory empty. That look may
 // be from before the files came: a service that becomes an app may write them only while it stops.
-func (m *Machine) awaitsSecondLook(a *app) bool {
+func (m *facts) awaitsSecondLook(a *app) bool {
 	mayHaveFiles := func(n node.Name) bool {
 		hasFewer := func(b *app) bool { return m.dataOn(b, n).Blank > b.data.Blank }
 		return !a.Spec.Better(m.cfg.Self, n) && slices.ContainsFunc(m.groupOrSelf(a), hasFewer)
@@ -93,17 +93,17 @@ func (m *Machine) awaitsSecondLook(a *app) bool {
 }
 
 // isAcceptedHere reports whether an operator has chosen the data of this node for the app's group.
-func (m *Machine) isAcceptedHere(a *app) bool {
+func (m *facts) isAcceptedHere(a *app) bool {
 	return slices.ContainsFunc(m.groupOrSelf(a), func(b *app) bool { return b.data.Accepted })
 }
 
 // othersNameData reports whether a node that is up has the key "data" for the app, and knows of a stamp.
-func (m *Machine) othersNameData(a *app) bool {
+func (m *facts) othersNameData(a *app) bool {
 	return m.anyReport(a, func(mb *member, ab *AppHeartbeat) bool { return ab.Data.Start > 0 && mb.isUp() })
 }
 
 // dataDependsOnPeers reports whether lacksData may change when a node comes or goes, or awaitsHolder as time passes.
-func (m *Machine) dataDependsOnPeers(a *app) bool {
+func (m *facts) dataDependsOnPeers(a *app) bool {
 	if m.anyHolder(a, func(mb *member) bool { return !mb.isUp() }) {
 		return true
 	}

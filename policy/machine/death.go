@@ -13,7 +13,7 @@ import (
 // record too, before it can register.
 
 // deathOf returns the note for a write that ends a session now.
-func (m *Machine) deathOf(mb *member, session policy.Session, state policy.SessionState) policy.Death {
+func (m *facts) deathOf(mb *member, session policy.Session, state policy.SessionState) policy.Death {
 	proof := policy.ProofSameHost
 	switch {
 	case state == policy.SessionExpired:

@@ -20,12 +20,12 @@ import (
 //
 // An app of whose data the other nodes have only incomplete copies stays too, but does not keep the other apps from moving.
 
-func (m *Machine) isDrained(n node.Name) bool {
+func (m *facts) isDrained(n node.Name) bool {
 	return orderAbout(m, policy.KeyDrain, n).Is(policy.OrderDrain)
 }
 
 // isDrainedFor reports whether a drain forbids node n to run the app.
-func (m *Machine) isDrainedFor(a *app, n node.Name) bool {
+func (m *facts) isDrainedFor(a *app, n node.Name) bool {
 	if a = m.placer(a); !m.isDrained(n) || n == m.cfg.Self && m.trialHere(a).drained {
 		return false
 	}
@@ -36,7 +36,7 @@ func (m *Machine) isDrainedFor(a *app, n node.Name) bool {
 // the same moment. The wait lets this node read that drain before it stops an app that can go nowhere else.
 const drainSettles = 300 * time.Millisecond
 
-func (m *Machine) hasSettled(drained node.Name) bool {
+func (m *facts) hasSettled(drained node.Name) bool {
 	i, _ := m.findOrder(policy.Key{Kind: policy.KeyDrain, Name: string(drained)})
 	return m.passed(m.orders[i].since.Add(drainSettles))
 }
@@ -54,10 +54,10 @@ func (a *app) home() node.Name {
 }
 
 // canLeave reports whether the app and all its dependencies (see after.go) can run without node n.
-func (m *Machine) canLeave(a *app, n node.Name) bool { return m.cannotRunWithout(a, n) == nil }
+func (m *facts) canLeave(a *app, n node.Name) bool { return m.cannotRunWithout(a, n) == nil }
 
 // cannotRunWithout returns the app itself or one of its dependencies, if that can't run without node n. Otherwise it returns nil.
-func (m *Machine) cannotRunWithout(a *app, n node.Name, ignore ...status.Standing) *app {
+func (m *facts) cannotRunWithout(a *app, n node.Name, ignore ...status.Standing) *app {
 	toStart := []*app{a}
 	for i := 0; i < len(toStart); i++ {
 		if !m.hasOtherNode(toStart[i], n, ignore...) {
@@ -80,7 +80,7 @@ func (m *Machine) cannotRunWithout(a *app, n node.Name, ignore ...status.Standin
 }
 
 // hasOtherNode reports whether another node than n can run the app, and is not drained.
-func (m *Machine) hasOtherNode(a *app, n node.Name, ignore ...status.Standing) bool {
+func (m *facts) hasOtherNode(a *app, n node.Name, ignore ...status.Standing) bool {
 	canRun := func(other node.Name) bool { return other != n && !m.isDrained(other) && m.isAble(a, other, ignore...) }
 	if a.Spec == nil {
 		return slices.ContainsFunc(m.startedOn(a), canRun)
@@ -90,7 +90,7 @@ func (m *Machine) hasOtherNode(a *app, n node.Name, ignore ...status.Standing) b
 
 // isTiedToItsNode reports whether a pause or an infinite failover timeout keeps the app for a node that is down
 // or can't run it.
-func (m *Machine) isTiedToItsNode(a *app) bool {
+func (m *facts) isTiedToItsNode(a *app) bool {
 	home := a.home()
 	if home == "" || !a.listed(home) || m.isDrained(home) || m.candidate(a, home) {
 		return false
@@ -99,7 +99,7 @@ func (m *Machine) isTiedToItsNode(a *app) bool {
 }
 
 // refuseDrain refuses to drain the last node that can run an app.
-func (m *Machine) refuseDrain(n node.Name, force bool) *Refusal {
+func (m *facts) refuseDrain(n node.Name, force bool) *Refusal {
 	if force {
 		return nil
 	}
@@ -125,7 +125,7 @@ func (m *Machine) refuseDrain(n node.Name, force bool) *Refusal {
 }
 
 // drainObstacle returns nil if a drain of node n would not stop the app. Otherwise it returns the cause: the app itself, or a dependency.
-func (m *Machine) drainObstacle(a *app, n node.Name) *app {
+func (m *facts) drainObstacle(a *app, n node.Name) *app {
 	if a.Spec == nil || m.follows(a) || a.rec == nil || a.isStopped() || a.dropped {
 		return nil
 	}
@@ -155,7 +155,7 @@ func (m *Machine) noteAppsToMove(c *call) {
 }
 
 // drainResult reports whether all apps are proved gone from node n, and run elsewhere if they can.
-func (m *Machine) drainResult(n node.Name, c *call) (done bool, refusal *Refusal) {
+func (m *facts) drainResult(n node.Name, c *call) (done bool, refusal *Refusal) {
 	if mb := m.memberOf[n]; mb != nil && !mb.isUp() && mb.liveSession() != nil { // it may not know of the drain, and claim an app
 		return m.passed(c.at.Add(commandTimeout + m.lease.Longest())), refuse(RefuseBehind, "%s renews its lease, but %s can't hear it. To check, run: regent status", n, m.cfg.Self)
 	}
@@ -192,7 +192,7 @@ func (m *Machine) drainResult(n node.Name, c *call) (done bool, refusal *Refusal
 	return true, cmp.Or(refusal, m.refuseToLeaveData(n, staying))
 }
 
-func (m *Machine) refuseToLeaveData(n node.Name, staying []*app) *Refusal {
+func (m *facts) refuseToLeaveData(n node.Name, staying []*app) *Refusal {
 	if len(staying) == 0 {
 		return nil
 	}
@@ -211,12 +211,12 @@ func (m *Machine) refuseToLeaveData(n node.Name, staying []*app) *Refusal {
 }
 
 // anyUntried reports whether some node can run the app, and the app has not failed there.
-func (m *Machine) anyUntried(a *app) bool {
+func (m *facts) anyUntried(a *app) bool {
 	return slices.ContainsFunc(a.Spec.Nodes(), func(n node.Name) bool { return m.candidate(a, n) && !m.failedOn(a, n) })
 }
 
 // drainObstacles has the result of drainObstacle for each node. The status carries it, so that a dry run agrees with the drain.
-func (m *Machine) drainObstacles(a *app) (all map[node.Name]policy.App) {
+func (m *facts) drainObstacles(a *app) (all map[node.Name]policy.App) {
 	if a.Spec == nil {
 		return nil
 	}

@@ -40,7 +40,7 @@ func (a *app) lacksPass() bool {
 }
 
 // whyIneligible returns "" if the check passes, or if this node keeps the app all the same.
-func (m *Machine) whyIneligible(a *app) status.Standing {
+func (m *facts) whyIneligible(a *app) status.Standing {
 	if !a.lacksPass() || m.serviceOf(a) != nil || m.keepsIneligible(a) { // such a job only holds its runs
 		return ""
 	}
@@ -49,7 +49,7 @@ func (m *Machine) whyIneligible(a *app) status.Standing {
 
 // keepsIneligible reports whether the app last ran in this process, and must not leave yet or can't. That includes
 // an app whose next node has failed to start it. A node that has just booted keeps nothing: its mount may be missing.
-func (m *Machine) keepsIneligible(a *app) bool {
+func (m *facts) keepsIneligible(a *app) bool {
 	head, self := m.head(a), m.cfg.Self
 	if at, must := a.fitness.LeaveAt(a.EligibleRetries); head.claim != nil && (!must || !m.passed(at)) {
 		return true
@@ -66,7 +66,7 @@ func (m *Machine) keepsIneligible(a *app) bool {
 }
 
 // refuseUnfit refuses to bring the app to this node while its check fails, while it lacks the data or the new settings, or while a failed cleanup blocks it.
-func (m *Machine) refuseUnfit(a *app) *Refusal {
+func (m *facts) refuseUnfit(a *app) *Refusal {
 	if why, text := m.groupObstacle(a); why == status.StandingIneligible {
 		return refuse(RefuseNowhere, "%s fails the check eligible of %s: %s. See: regent why %[2]s", m.cfg.Self, a.App, text)
 	} else if why == status.StandingNoData {

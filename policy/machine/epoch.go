@@ -51,7 +51,7 @@ func (m *Machine) reserveEpoch(a *app) bool {
 
 // heardEpoch returns the app's highest epoch in the heartbeats of live nodes. As a shortcut, it returns
 // the highest epoch that any node ever reported, if that is not above the record's.
-func (m *Machine) heardEpoch(a *app) policy.Epoch {
+func (m *facts) heardEpoch(a *app) policy.Epoch {
 	if a.rec != nil && a.reported <= a.rec.High {
 		return a.reported
 	}
@@ -60,7 +60,7 @@ func (m *Machine) heardEpoch(a *app) policy.Epoch {
 
 // highest returns the highest value of one field in heartbeats of live nodes. It ignores
 // impossible epochs: they were damaged on the way, or forged.
-func (m *Machine) highest(a *app, of func(*AppHeartbeat) policy.Epoch) (high policy.Epoch) {
+func (m *facts) highest(a *app, of func(*AppHeartbeat) policy.Epoch) (high policy.Epoch) {
 	for _, ab := range m.reporters(a) {
 		if e := of(ab); e > high && !e.Impossible(max(a.allotted, 1)) {
 			high = e
@@ -93,7 +93,7 @@ func (m *Machine) contradicted(a *app) bool {
 // may still have its lease. This prevents a claim when a damaged record shows the app as free. An
 // instance with an older epoch than the record's is ignored, unless the record names its session as the
 // owner.
-func (m *Machine) runsElsewhere(a *app) bool {
+func (m *facts) runsElsewhere(a *app) bool {
 	return m.anyReport(a, func(mb *member, ab *AppHeartbeat) bool {
 		released := a.rec.Owner.Session == "" && a.rec.From == mb.name && ab.Run == a.rec.Owner.Epoch // the node's next heartbeat may be late or lost
 		recorded := ab.Run >= a.rec.Owner.Epoch || mb.name == a.rec.Owner.Node && mb.heartbeat.Session == a.rec.Owner.Session
@@ -104,7 +104,7 @@ func (m *Machine) runsElsewhere(a *app) bool {
 // mayHoldLease reports whether a node may still have the lease that it had at its last heartbeat.
 // If the node's record names another session, the record may have been rolled back. Then the lease
 // counts as held until the node has been silent for m.lease.Quarantine().
-func (m *Machine) mayHoldLease(mb *member, owner policy.Slot) bool {
+func (m *facts) mayHoldLease(mb *member, owner policy.Slot) bool {
 	if lease := mb.liveSession(); lease != nil && lease.Session == mb.heartbeat.Session {
 		return true
 	}
@@ -115,7 +115,7 @@ func (m *Machine) mayHoldLease(mb *member, owner policy.Slot) bool {
 // awaitsHeartbeats reports whether this node lacks the details of a node that holds a lease. That node may
 // know that the record is outdated. Either this node has just started, or it has missed an edition of a node
 // that may run the app. The wait ends after one lease: by then a node that runs the app has written the record again.
-func (m *Machine) awaitsHeartbeats(a *app) bool {
+func (m *facts) awaitsHeartbeats(a *app) bool {
 	return m.anyMember(func(mb *member) bool {
 		switch {
 		case mb.known && mb.behindAt == 0, mb.liveSession() == nil:
@@ -129,6 +129,6 @@ func (m *Machine) awaitsHeartbeats(a *app) bool {
 
 // outdated reports whether this node owns and runs the app, but another node remembers a higher epoch
 // than the record has. This node must then write its claim again.
-func (m *Machine) outdated(a *app) bool {
+func (m *facts) outdated(a *app) bool {
 	return m.ownsByClaim(a) && a.run != nil && !a.run.stopping() && m.heardEpoch(a) > a.rec.High
 }

@@ -64,7 +64,7 @@ func (m *Machine) decideClose() {
 }
 
 // hasWoundDown reports whether a closing node no longer needs its lease.
-func (m *Machine) hasWoundDown() bool {
+func (m *facts) hasWoundDown() bool {
 	return m.phase == PhaseClosing && !m.anyRun() && !slices.ContainsFunc(m.apps, (*app).awaitsLastCopy)
 }
 

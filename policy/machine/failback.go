@@ -16,7 +16,7 @@ import (
 // failbackNodes returns the nodes that have the right to take the app from its owner by priority. They are better than
 // the owner, and no candidate with the owner's settings is better than they are. All nodes come to the same result,
 // because they use heartbeats and records.
-func (m *Machine) failbackNodes(a *app) (nodes []node.Name) {
+func (m *facts) failbackNodes(a *app) (nodes []node.Name) {
 	if a.Spec.Takeover != policy.Exclusive {
 		return nil
 	}
@@ -35,7 +35,7 @@ func (m *Machine) failbackNodes(a *app) (nodes []node.Name) {
 
 // readyFailbackNodes returns those failbackNodes that nothing holds back. Another node counts as ready shortly before
 // its wait ends. So equal nodes that have returned together still share the apps.
-func (m *Machine) readyFailbackNodes(a *app) []node.Name {
+func (m *facts) readyFailbackNodes(a *app) []node.Name {
 	if m.pauseOf(a) != nil {
 		return nil
 	}
@@ -64,7 +64,7 @@ func (m *Machine) chooseForFailback(a *app) node.Name {
 }
 
 // countWeightsAfterTakeovers is like countWeights, but counts an app for the node that has asked for it.
-func (m *Machine) countWeightsAfterTakeovers() weights {
+func (m *facts) countWeightsAfterTakeovers() weights {
 	w := weights{}
 	for _, a := range m.apps {
 		if n := m.askingNode(m.head(a)); n != "" {
@@ -77,7 +77,7 @@ func (m *Machine) countWeightsAfterTakeovers() weights {
 }
 
 // askingNode returns the node that has asked for the app, or "".
-func (m *Machine) askingNode(a *app) node.Name {
+func (m *facts) askingNode(a *app) node.Name {
 	switch {
 	case a.req != nil && (a.req.op == OpAsk || a.req.op == OpClaim):
 		return m.cfg.Self
@@ -89,7 +89,7 @@ func (m *Machine) askingNode(a *app) node.Name {
 
 // movingDependency returns an app that this app needs, and that is about to move back too; or nil. If both stopped
 // together, this app would be down until the other one runs again.
-func (m *Machine) movingDependency(a *app) *app {
+func (m *facts) movingDependency(a *app) *app {
 	return firstWhere(m.needs(a), func(needed *app) bool {
 		b := m.head(needed)
 		return b.Spec != nil && m.isRunning(b) && len(m.readyFailbackNodes(b)) > 0 && !m.mayWaitForEver(b)
@@ -100,20 +100,26 @@ func (m *Machine) movingDependency(a *app) *app {
 // because that app has already begun to stop, and can't start without it.
 func (m *Machine) movingDependant(dependency *app) *app {
 	if m.agenda.needed == nil {
-		m.agenda.needed = map[*app]*app{}
-		for _, a := range m.apps {
-			if len(a.After) > 0 && a.Spec != nil && m.serviceOf(a) == nil && m.isMoving(m.head(a)) {
-				for _, b := range m.needs(a) {
-					m.agenda.needed[m.head(b)] = a
-				}
-			}
-		}
+		m.agenda.needed = m.movingDependants()
 	}
 	return m.agenda.needed[dependency]
 }
 
+// movingDependants returns the result of movingDependant for all dependencies.
+func (m *facts) movingDependants() map[*app]*app {
+	needed := map[*app]*app{}
+	for _, a := range m.apps {
+		if len(a.After) > 0 && a.Spec != nil && m.serviceOf(a) == nil && m.isMoving(m.head(a)) {
+			for _, b := range m.needs(a) {
+				needed[m.head(b)] = a
+			}
+		}
+	}
+	return needed
+}
+
 // isMoving reports whether the app is on its way to another node, and makes progress. A move lasts until the start is complete.
-func (m *Machine) isMoving(a *app) bool {
+func (m *facts) isMoving(a *app) bool {
 	switch rec := a.rec; {
 	case rec == nil || rec.Want != policy.WantRun:
 		return false
@@ -128,18 +134,18 @@ func (m *Machine) isMoving(a *app) bool {
 
 // failsOverSoon reports whether the owner is silent, and another node is expected to claim the app. The
 // proof of the owner's death may need one lease, and the claim another.
-func (m *Machine) failsOverSoon(a *app) bool {
+func (m *facts) failsOverSoon(a *app) bool {
 	return a.silence.session != "" && a.Spec.Timeout != policy.Infinite && m.anyMayRun(a) && m.heldOn(a) == "" &&
 		!m.basisPassed(a.silence.since.Add(a.timeout()+2*m.cfg.Lease.TTL))
 }
 
 // mustLeave reports whether the owner is in the app's list, but can't run the app any longer.
-func (m *Machine) mustLeave(a *app, owner node.Name) bool {
+func (m *facts) mustLeave(a *app, owner node.Name) bool {
 	return a.listed(owner) && !m.candidate(a, owner)
 }
 
 // mayWaitForEver reports whether the app waits for a dependency that makes no progress.
-func (m *Machine) mayWaitForEver(a *app) bool {
+func (m *facts) mayWaitForEver(a *app) bool {
 	b := m.awaitedApp(a)
 	if b == nil {
 		return false
@@ -180,16 +186,16 @@ func (m *Machine) markUrgent(a *app) {
 }
 
 // takeoverUnderWay reports whether this node has asked for the app, and has not got it yet.
-func (m *Machine) takeoverUnderWay(a *app) bool {
+func (m *facts) takeoverUnderWay(a *app) bool {
 	return a.req != nil && a.req.op == OpAsk || a.rec != nil && m.mine(a.rec.Next) && !m.movesSlowly(a)
 }
 
 // movesSlowly reports whether a move has made no progress for a lease. Other apps then don't wait for it.
-func (m *Machine) movesSlowly(a *app) bool { return m.basisPassed(a.since.Add(m.cfg.Lease.TTL)) }
+func (m *facts) movesSlowly(a *app) bool { return m.basisPassed(a.since.Add(m.cfg.Lease.TTL)) }
 
 // awaitsBetter reports whether this node has just returned, and has not heard a better node that holds a
 // lease. This node may then wrongly take itself for the best. The wait ends after one lease.
-func (m *Machine) awaitsBetter(a *app) bool {
+func (m *facts) awaitsBetter(a *app) bool {
 	unheard := func(mb *member) bool {
 		return a.Spec.Better(mb.name, m.cfg.Self) && mb.liveSession() != nil && (!mb.isUp() || !mb.known)
 	}
@@ -197,12 +203,12 @@ func (m *Machine) awaitsBetter(a *app) bool {
 }
 
 // failbackIsHeld reports whether a pause or the setting "failback" keeps this node from asking for the app.
-func (m *Machine) failbackIsHeld(a *app) bool {
+func (m *facts) failbackIsHeld(a *app) bool {
 	wait, _ := m.failbackWait(a)
 	return !m.passed(m.now.Add(wait)) || m.pauseOf(a) != nil
 }
 
-func (m *Machine) failbackWait(a *app) (time.Duration, string) {
+func (m *facts) failbackWait(a *app) (time.Duration, string) {
 	wait, setting := a.Spec.Failback.Wait(m.cfg.Wall(), m.now.Sub(m.lease.Began()), m.now.Sub(m.lease.TroubleAt()), a.rec.Failbacks)
 	for _, b := range m.groupOrSelf(a) {
 		if longer := b.fitness.ReturnAt().Sub(m.now); longer > max(wait, 0) {
@@ -230,7 +236,7 @@ func (m *Machine) announceFailback(a *app, verdict takeoverVerdict) {
 }
 
 // nextFailback returns the earliest return that a node has announced. It is empty if there is none.
-func (m *Machine) nextFailback(a *app) status.Failback {
+func (m *facts) nextFailback(a *app) status.Failback {
 	next := a.failback
 	for _, ab := range m.reporters(a) {
 		if f := ab.Failback; f.At != 0 && (next.At == 0 || f.At < next.At) {

@@ -23,7 +23,7 @@ import (
 // A node with an incomplete copy of the data may wait longer: see holder.go.
 
 // failoverDue reports whether this node may replace the owner that the record names.
-func (m *Machine) failoverDue(a *app) bool {
+func (m *facts) failoverDue(a *app) bool {
 	owner := a.rec.Owner
 	noTimeout := owner.Node == m.cfg.Self || a.startedAgain() || a.countsAsStart() || m.follows(a) || m.isAcceptedHere(a)
 	return m.ended(owner) && (noTimeout || m.timeoutOver(a) || a.take == takeCommand)
@@ -31,7 +31,7 @@ func (m *Machine) failoverDue(a *app) bool {
 
 // timeoutOver reports whether the failover timeout of a silent owner is over. An infinite one is over
 // only if the owner is drained, or no longer in the app's list.
-func (m *Machine) timeoutOver(a *app) bool {
+func (m *facts) timeoutOver(a *app) bool {
 	switch {
 	case a.silence.session == "":
 		return false
@@ -69,13 +69,13 @@ func (m *Machine) watchOwner(a *app) {
 	m.noteHeldFailover(a)
 }
 
-func (m *Machine) ownerHeard(a *app) bool {
+func (m *facts) ownerHeard(a *app) bool {
 	mb := m.memberOf[a.rec.Owner.Node]
 	return mb.isUp() && mb.heartbeat.Session == a.rec.Owner.Session && !m.ended(a.rec.Owner)
 }
 
 // liveOwner returns the owner in the app's record, if that node is up and its session has not ended.
-func (m *Machine) liveOwner(a *app) node.Name {
+func (m *facts) liveOwner(a *app) node.Name {
 	if a.rec == nil || !m.live(a.rec.Owner) || !m.mine(a.rec.Owner) && !m.ownerHeard(a) {
 		return ""
 	}
@@ -221,7 +221,7 @@ func (m *Machine) askProof(mb *member, rec *policy.SessionRecord) {
 }
 
 // silentHere reports whether a live session belongs to a silent process that this node can see.
-func (m *Machine) silentHere(mb *member) bool {
+func (m *facts) silentHere(mb *member) bool {
 	rec := mb.liveSession()
 	return rec != nil && (mb == m.self || !mb.isUp() || mb.process != rec.Process) &&
 		m.cfg.Host != (policy.Host{}) && rec.Host == m.cfg.Host && rec.UID == m.cfg.UID

@@ -39,7 +39,7 @@ func (e runEnd) failure(now Instant) fitness.Failure {
 }
 
 // failedOn reports whether the app's last start on node n has failed.
-func (m *Machine) failedOn(a *app, n node.Name) bool {
+func (m *facts) failedOn(a *app, n node.Name) bool {
 	if n == m.cfg.Self {
 		return a.fitness.Failed()
 	}
@@ -48,7 +48,7 @@ func (m *Machine) failedOn(a *app, n node.Name) bool {
 
 // mayTryAgain reports whether a node may run an app that has failed there: its pause is over, and
 // nobody else runs the app. A running app is never moved to a node where it failed.
-func (m *Machine) mayTryAgain(a *app, n node.Name) bool {
+func (m *facts) mayTryAgain(a *app, n node.Name) bool {
 	owner := m.liveOwner(a)
 	if n == m.cfg.Self {
 		return m.retryIsDue(a, n) && (owner == "" || owner == n)
@@ -57,7 +57,7 @@ func (m *Machine) mayTryAgain(a *app, n node.Name) bool {
 }
 
 // retryIsDue reports whether the pause after the app's failure on node n is over.
-func (m *Machine) retryIsDue(a *app, n node.Name) bool {
+func (m *facts) retryIsDue(a *app, n node.Name) bool {
 	if n == m.cfg.Self {
 		return m.passed(a.fitness.RetryAt())
 	}

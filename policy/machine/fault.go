@@ -7,7 +7,7 @@ import (
 )
 
 // faultOn returns the cause behind the text that whyUnable or groupObstacle has returned for node n.
-func (m *Machine) faultOn(a *app, n node.Name, why status.Standing, text string) fault.Fault {
+func (m *facts) faultOn(a *app, n node.Name, why status.Standing, text string) fault.Fault {
 	switch {
 	case text == "":
 		return ""
@@ -23,7 +23,7 @@ func (m *Machine) faultOn(a *app, n node.Name, why status.Standing, text string)
 }
 
 // ownFault is empty unless this member of a group knows the cause of the standing.
-func (m *Machine) ownFault(a *app, why status.Standing) fault.Fault {
+func (m *facts) ownFault(a *app, why status.Standing) fault.Fault {
 	switch why {
 	case status.StandingCleanup:
 		return a.fitness.CleanupFault()

@@ -29,13 +29,13 @@ func (in FilesRead) apply(m *Machine) {
 	m.markChanged()
 }
 
-// filesReport returns what this node says about its files, or nil.
-func (m *Machine) filesReport() *policy.Files {
-	f, current := &m.files, &m.spec.current
-	if !f.known {
-		return nil
-	}
-	if m.spec.settled() && f.comparedWith != current.Digest {
+// keepComparisonOfFiles spares filesReport the next comparison.
+func (m *Machine) keepComparisonOfFiles() { m.files = m.comparedFiles() }
+
+// comparedFiles returns the files, compared with the specification in use.
+func (m *facts) comparedFiles() files {
+	f, current := m.files, &m.spec.current
+	if f.known && m.spec.settled() && f.comparedWith != current.Digest {
 		f.Files.OtherSpec, f.comparedWith = len(f.Specs) > 0 && !policy.SameSpecs(f.Specs, current.Specs), current.Digest
 		isNew := f.Files.OtherSpec && !(current.Applied && slices.Contains(current.Before, policy.Digest(m.cfg.Cluster, current.Voters, f.Specs)))
 		exits := m.exitsIfFilesDiffer(f.Specs)
@@ -44,11 +44,19 @@ func (m *Machine) filesReport() *policy.Files {
 			f.Files.Unapplied = true
 		}
 	}
-	return new(f.Files)
+	return f
+}
+
+// filesReport returns what this node says about its files, or nil.
+func (m *facts) filesReport() *policy.Files {
+	if !m.files.known {
+		return nil
+	}
+	return new(m.comparedFiles().Files)
 }
 
 // filesReports returns what the nodes that are up say about their files.
-func (m *Machine) filesReports() map[node.Name]*policy.Files {
+func (m *facts) filesReports() map[node.Name]*policy.Files {
 	reports := map[node.Name]*policy.Files{}
 	if own := m.filesReport(); own != nil {
 		reports[m.cfg.Self] = own

@@ -33,7 +33,7 @@ func (in FileSystemsRead) apply(m *Machine) {
 	m.touchAll()
 }
 
-func (m *Machine) fileSystemsOn(n node.Name) []FileSystem {
+func (m *facts) fileSystemsOn(n node.Name) []FileSystem {
 	if n == m.cfg.Self {
 		return m.fileSystems
 	}
@@ -44,7 +44,7 @@ func (m *Machine) fileSystemsOn(n node.Name) []FileSystem {
 }
 
 // otherDisks returns a remark for each app of which a node sees another file system than the owner.
-func (m *Machine) otherDisks(n node.Name) (remarks status.Remarks) {
+func (m *facts) otherDisks(n node.Name) (remarks status.Remarks) {
 	for _, seen := range m.fileSystemsOn(n) {
 		if by, uuid := m.leadingUUID(seen); by != "" && uuid != seen.UUID {
 			text := fmt.Sprintf("its disk for %s is not that of %s: the file system has the UUID %s, not %s. Connect the same disk to all machines, or correct mount.device",
@@ -56,7 +56,7 @@ func (m *Machine) otherDisks(n node.Name) (remarks status.Remarks) {
 }
 
 // leadingUUID returns what the owner reads on the same mount, or else the first node of the list that can read it.
-func (m *Machine) leadingUUID(mount FileSystem) (by node.Name, uuid string) {
+func (m *facts) leadingUUID(mount FileSystem) (by node.Name, uuid string) {
 	a := m.findApp(mount.App)
 	if a == nil || a.Spec == nil {
 		return "", ""
@@ -76,7 +76,7 @@ func (m *Machine) leadingUUID(mount FileSystem) (by node.Name, uuid string) {
 }
 
 // lastRead is like fileSystemsOn, but also has what a node said before it went down.
-func (m *Machine) lastRead(n node.Name) []FileSystem {
+func (m *facts) lastRead(n node.Name) []FileSystem {
 	if mb := m.memberOf[n]; mb != nil && n != m.cfg.Self {
 		return mb.heartbeat.FileSystems
 	}
@@ -88,7 +88,7 @@ func (f FileSystem) isSameMount(other FileSystem) bool {
 }
 
 // uuidOn returns what node n has last read on the same mount, or "".
-func (m *Machine) uuidOn(n node.Name, mount FileSystem) string {
+func (m *facts) uuidOn(n node.Name, mount FileSystem) string {
 	all := m.lastRead(n)
 	if i := slices.IndexFunc(all, mount.isSameMount); i >= 0 {
 		return all[i].UUID
@@ -97,7 +97,7 @@ func (m *Machine) uuidOn(n node.Name, mount FileSystem) string {
 }
 
 // diskHome returns the node that has the app's disks, or has had them until a move that is under way. It may be empty.
-func (m *Machine) diskHome(name policy.App) node.Name {
+func (m *facts) diskHome(name policy.App) node.Name {
 	a := m.findApp(name)
 	switch {
 	case a == nil || a.rec == nil:
@@ -111,7 +111,7 @@ func (m *Machine) diskHome(name policy.App) node.Name {
 }
 
 // wrongDisk returns why a disk keeps this node from claiming the app, or "".
-func (m *Machine) wrongDisk(a *app) string {
+func (m *facts) wrongDisk(a *app) string {
 	if len(m.fileSystems) == 0 || !a.listed(m.cfg.Self) || m.head(a).claim != nil {
 		return ""
 	}
@@ -131,7 +131,7 @@ func (m *Machine) wrongDisk(a *app) string {
 }
 
 // otherAppOn returns another app that uses a file system with the same UUID, or "".
-func (m *Machine) otherAppOn(own FileSystem) policy.App {
+func (m *facts) otherAppOn(own FileSystem) policy.App {
 	return m.findRead(func(n node.Name, f FileSystem) bool {
 		return f.UUID == own.UUID && f.App != own.App && m.diskHome(f.App) == n
 	})
@@ -139,7 +139,7 @@ func (m *Machine) otherAppOn(own FileSystem) policy.App {
 
 // isConfirmed reports whether another node reads the same UUID on the app's device. The disks of two apps may be clones of one
 // image. If the app's home has told what it reads, only that counts.
-func (m *Machine) isConfirmed(a *app, own FileSystem) bool {
+func (m *facts) isConfirmed(a *app, own FileSystem) bool {
 	if home := m.diskHome(a.App); home != m.cfg.Self && m.uuidOn(home, own) != "" {
 		return m.uuidOn(home, own) == own.UUID
 	}
@@ -147,7 +147,7 @@ func (m *Machine) isConfirmed(a *app, own FileSystem) bool {
 }
 
 // findRead returns the app of the first file system that any node has last read, and that fits. It may be empty.
-func (m *Machine) findRead(fits func(node.Name, FileSystem) bool) policy.App {
+func (m *facts) findRead(fits func(node.Name, FileSystem) bool) policy.App {
 	on := func(n node.Name) policy.App {
 		for _, f := range m.lastRead(n) {
 			if fits(n, f) {
@@ -164,7 +164,7 @@ func (m *Machine) findRead(fits func(node.Name, FileSystem) bool) policy.App {
 }
 
 // diskDependsOnPeers reports whether wrongDisk may change when an app moves, or when a node comes or goes.
-func (m *Machine) diskDependsOnPeers(a *app) bool {
+func (m *facts) diskDependsOnPeers(a *app) bool {
 	return slices.ContainsFunc(m.fileSystems, func(own FileSystem) bool {
 		return own.App == a.App && m.findRead(func(_ node.Name, f FileSystem) bool { return f.isSameMount(own) != (f.UUID == own.UUID) }) != ""
 	})
@@ -172,7 +172,7 @@ func (m *Machine) diskDependsOnPeers(a *app) bool {
 
 // seesOnlyOtherDisks reports whether node n has other file systems behind all devices of the app than this node. What n holds is
 // then none of the disks that this node would mount. A node that is not in the app's list judges for the app's home.
-func (m *Machine) seesOnlyOtherDisks(n node.Name, name policy.App) (differs bool) {
+func (m *facts) seesOnlyOtherDisks(n node.Name, name policy.App) (differs bool) {
 	judge := m.cfg.Self
 	if a := m.findApp(name); a != nil && !a.listed(judge) {
 		judge = m.diskHome(name)

@@ -18,12 +18,12 @@ func (mb *member) lastRun() string {
 	return string(mb.process)
 }
 
-func (m *Machine) isForgotten(mb *member) bool {
+func (m *facts) isForgotten(mb *member) bool {
 	o := orderAbout(m, policy.KeyForget, mb.name)
 	return o != nil && o.Run == mb.lastRun() && !mb.isUp() && mb.liveSession() == nil
 }
 
-func (m *Machine) refuseForget(n node.Name, voters []node.Name) *Refusal {
+func (m *facts) refuseForget(n node.Name, voters []node.Name) *Refusal {
 	switch mb := m.memberOf[n]; {
 	case n == m.cfg.Self || mb.isUp():
 		return refuse(RefuseNodeInUse, "%s is up. Stop that node first", n)

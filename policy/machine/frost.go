@@ -70,7 +70,7 @@ func (a *app) instanceBar() policy.FreezeBar {
 }
 
 // freezeOf returns what would happen to an instance at the deadline, if its group works then.
-func (m *Machine) freezeOf(a *app) policy.Freeze {
+func (m *facts) freezeOf(a *app) policy.Freeze {
 	f := a.Freeze
 	for _, b := range m.groupOrSelf(a) {
 		switch {
@@ -87,13 +87,13 @@ func (m *Machine) freezeOf(a *app) policy.Freeze {
 }
 
 // mayFreeze leaves out an app that starts or stops, because its timeouts would have to pause.
-func (m *Machine) mayFreeze(a *app) bool {
+func (m *facts) mayFreeze(a *app) bool {
 	unfit := func(b *app) bool { return !b.run.isIntact() || b.claim == nil || b.claim.nonce != b.run.nonce }
 	return a.Spec != nil && !slices.ContainsFunc(m.groupOrSelf(a), unfit) && m.freezeOf(a).Limit > 0
 }
 
 // mayLapse reports whether the session is worth keeping without a lease.
-func (m *Machine) mayLapse() bool {
+func (m *facts) mayLapse() bool {
 	return m.phase == PhaseUp && !m.lease.BucketGone() && m.self.readable() && slices.ContainsFunc(m.apps, m.mayFreeze)
 }
 
@@ -148,7 +148,7 @@ func (in CutOff) apply(m *Machine) {
 }
 
 // mayMissSuccessor reports whether another node could run the app unnoticed. A heartbeat would show its higher epoch.
-func (m *Machine) mayMissSuccessor(a *app) bool {
+func (m *facts) mayMissSuccessor(a *app) bool {
 	silent := func(n node.Name) bool { return n != m.cfg.Self && !m.memberOf[n].isUp() }
 	return m.lease.Lapsed() && a.Spec != nil && slices.ContainsFunc(a.Spec.Nodes(), silent)
 }
@@ -180,7 +180,7 @@ func (m *Machine) superviseFrozen(a *app) {
 }
 
 // whyNotFrozen returns why a member of a frozen group must be killed, or "".
-func (m *Machine) whyNotFrozen(a *app) string {
+func (m *facts) whyNotFrozen(a *app) string {
 	switch {
 	case !a.run.isIntact() || !a.run.frost.Holds() || a.claim == nil:
 		return fmt.Sprintf("%s has ended or must restart, and was frozen", a.App)
@@ -217,7 +217,7 @@ func (m *Machine) doubtsLapsedClaim(a *app) bool {
 }
 
 // remains describes the distributed instances of a node without a lease.
-func (m *Machine) remains() (left lease.Remains) {
+func (m *facts) remains() (left lease.Remains) {
 	if m.lease.Holder() != "" {
 		return left
 	}
@@ -230,7 +230,7 @@ func (m *Machine) remains() (left lease.Remains) {
 }
 
 // survival returns which pause of the network this node's instance survives.
-func (m *Machine) survival(a *app) status.Survival {
+func (m *facts) survival(a *app) status.Survival {
 	switch f := m.freezeOf(a); {
 	case a.run == nil || a.Spec == nil || f == policy.Freeze{}:
 		return status.Survival{}

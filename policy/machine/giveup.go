@@ -129,7 +129,7 @@ func (c *call) awaitsLocalStart() bool {
 	return c.Verb == VerbStart && c.app.Spec == nil && c.app.run == nil && c.app.boot != bootHolds
 }
 
-func (m *Machine) awaitsPersist(c *call) bool {
+func (m *facts) awaitsPersist(c *call) bool {
 	return c.Verb == VerbPermit && m.unstoredPermit(c.app) != nil
 }
 

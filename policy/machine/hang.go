@@ -58,7 +58,7 @@ func (m *Machine) markHangs() {
 }
 
 // canFailOver reports whether another node would start the app after this node has exited.
-func (m *Machine) canFailOver(a *app) bool {
+func (m *facts) canFailOver(a *app) bool {
 	other := func(n node.Name) bool { return n != m.cfg.Self && m.candidate(a, n) }
 	return a.Spec.Timeout != policy.Infinite && slices.ContainsFunc(a.Spec.Nodes(), other)
 }

@@ -162,7 +162,7 @@ func (a *app) reportBy(n node.Name) AppHeartbeat {
 }
 
 // reporters yields the other nodes that are up and say something about the app, sorted by name.
-func (m *Machine) reporters(a *app) func(yield func(*member, *AppHeartbeat) bool) {
+func (m *facts) reporters(a *app) func(yield func(*member, *AppHeartbeat) bool) {
 	return func(yield func(*member, *AppHeartbeat) bool) {
 		for _, r := range a.reports {
 			if mb := m.memberOf[r.node]; mb.isUp() && !yield(mb, r.AppHeartbeat) {
@@ -173,7 +173,7 @@ func (m *Machine) reporters(a *app) func(yield func(*member, *AppHeartbeat) bool
 }
 
 // anyReport also looks at the nodes that are down.
-func (m *Machine) anyReport(a *app, is func(*member, *AppHeartbeat) bool) bool {
+func (m *facts) anyReport(a *app, is func(*member, *AppHeartbeat) bool) bool {
 	return slices.ContainsFunc(a.reports, func(r nodeReport) bool { return is(m.memberOf[r.node], r.AppHeartbeat) })
 }
 
@@ -213,7 +213,7 @@ func (mb *member) findSaid(name policy.App) (int, bool) {
 	return slices.BinarySearchFunc(mb.said, name, func(ab *AppHeartbeat, name policy.App) int { return cmp.Compare(ab.App, name) })
 }
 
-// saidAbout is like app.reportBy, but also knows unknown apps. A status can't use it.
+// saidAbout is like app.reportBy, but also knows unknown apps. A question can't use it, because a snapshot shares the list.
 func (mb *member) saidAbout(name policy.App) AppHeartbeat {
 	if i, found := mb.findSaid(name); found {
 		return *mb.said[i]
@@ -329,7 +329,7 @@ func (m *Machine) provesAlive(mb *member, b Heartbeat) bool {
 
 // nodesWhere returns, sorted by name, the live nodes whose heartbeat about the app passes the filter.
 // The boolean says whether to include this node.
-func (m *Machine) nodesWhere(a *app, here bool, says func(AppHeartbeat) bool) (nodes []node.Name) {
+func (m *facts) nodesWhere(a *app, here bool, says func(AppHeartbeat) bool) (nodes []node.Name) {
 	if here {
 		nodes = append(nodes, m.cfg.Self)
 	}
@@ -342,6 +342,6 @@ func (m *Machine) nodesWhere(a *app, here bool, says func(AppHeartbeat) bool) (n
 	return nodes
 }
 
-func (m *Machine) startedOn(a *app) []node.Name {
+func (m *facts) startedOn(a *app) []node.Name {
 	return m.nodesWhere(a, a.started, func(ab AppHeartbeat) bool { return ab.Started })
 }

@@ -217,6 +217,7 @@ func (m *Machine) decideHeartbeat() {
 // sendHeartbeat sends a heartbeat to all nodes. If the details have changed, it begins a new edition.
 func (m *Machine) sendHeartbeat() {
 	b := &m.heartbeat
+	m.keepComparisonOfFiles()
 	first, details, apps := b.told.Edition == 0, m.details(), m.changedApps()
 	news := first || len(apps) > 0 || !reflect.DeepEqual(details, b.told)
 	sameConfig := details.Config.Equal(b.told.Config)
@@ -345,14 +346,14 @@ func (m *Machine) tellsEpoch(a *app) bool {
 
 // isAmongFirst reports whether fewer than panelMax nodes of the apps' lists sort before this node. Only such nodes name
 // the epochs of all apps. Otherwise all nodes would speak of all apps.
-func (m *Machine) isAmongFirst() bool {
+func (m *facts) isAmongFirst() bool {
 	return len(m.firstListed) < panelMax || m.cfg.Self <= m.firstListed[panelMax-1]
 }
 
 // echoes lists the latest heartbeat received from each addressee. Receivers use the list to tell that
 // this node's heartbeat is recent (see provesSecondInstance). It is empty unless this node runs a
 // distributed app.
-func (m *Machine) echoes(apps []AppHeartbeat, to []node.Name) []Echo {
+func (m *facts) echoes(apps []AppHeartbeat, to []node.Name) []Echo {
 	if !slices.ContainsFunc(apps, func(ab AppHeartbeat) bool { return ab.Run != 0 }) {
 		return nil
 	}

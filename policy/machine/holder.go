@@ -32,7 +32,7 @@ func (o *outage) note(now Instant, lasts bool) {
 }
 
 // isAlone reports whether the cluster is down, as far as this node can tell.
-func (m *Machine) isAlone() bool {
+func (m *facts) isAlone() bool {
 	if m.lease.Valid(m.now) {
 		return false
 	}
@@ -57,7 +57,7 @@ type holding struct {
 
 // lackedOn returns the holdings of the app's group of which node n has only an incomplete copy. For a service,
 // that includes the jobs which follow it, as far as holdsService says.
-func (m *Machine) lackedOn(a *app, n node.Name) (lacked []holding) {
+func (m *facts) lackedOn(a *app, n node.Name) (lacked []holding) {
 	if a.Spec == nil {
 		return nil
 	}
@@ -82,7 +82,7 @@ func (m *Machine) lackedOn(a *app, n node.Name) (lacked []holding) {
 
 // holdsService reports whether the data of a job keeps its service from moving to node n. Once the service has left the job's
 // holder, it restarts and fails over freely, and only the job waits.
-func (m *Machine) holdsService(job holding, n node.Name) bool {
+func (m *facts) holdsService(job holding, n node.Name) bool {
 	service := m.placer(job.app)
 	last := service.lastNode()
 	if last == job.holder {
@@ -91,12 +91,12 @@ func (m *Machine) holdsService(job holding, n node.Name) bool {
 	return last != n && m.reportOf(service, last).phase == PhaseUp && !m.failedOn(service, last) && !m.isDrainedWithLoss(last)
 }
 
-func (m *Machine) isDrainedWithLoss(n node.Name) bool {
+func (m *facts) isDrainedWithLoss(n node.Name) bool {
 	return m.isDrained(n) && orderAbout(m, policy.KeyDrain, n).LoseData
 }
 
 // lastDataOn is like dataOn, but remembers a holder that is down or has not looked yet. The record may lack its last start.
-func (m *Machine) lastDataOn(a *app, holder node.Name) appdata.Report {
+func (m *facts) lastDataOn(a *app, holder node.Name) appdata.Report {
 	if a.holderData.Holder == holder && holder != m.cfg.Self {
 		return a.holderData
 	}
@@ -115,12 +115,12 @@ func (a *app) lastNode() node.Name {
 }
 
 // lostByMove is like lackedOn, but leaves out what a planned move would copy.
-func (m *Machine) lostByMove(a *app, n node.Name) []holding {
+func (m *facts) lostByMove(a *app, n node.Name) []holding {
 	return slices.DeleteFunc(m.lackedOn(a, n), func(h holding) bool { return m.keepingOf(a).catchesUp(h, n) })
 }
 
 // awaitedHolding returns what keeps node n from starting the app on its copy. It is empty if nothing does.
-func (m *Machine) awaitedHolding(a *app, n node.Name) holding {
+func (m *facts) awaitedHolding(a *app, n node.Name) holding {
 	for _, h := range m.lostByMove(a, n) {
 		if !m.givesUp(h, n) {
 			return h
@@ -130,13 +130,13 @@ func (m *Machine) awaitedHolding(a *app, n node.Name) holding {
 }
 
 // awaitsHolder is the rule for claims. An owner has passed it.
-func (m *Machine) awaitsHolder(a *app, n node.Name) bool {
+func (m *facts) awaitsHolder(a *app, n node.Name) bool {
 	owns := a.rec != nil && a.rec.Owner.Node == n && m.live(a.rec.Owner)
 	return !owns && m.awaitedHolding(a, n).app != nil
 }
 
 // givesUp reports whether node n may start the app without what the holder has.
-func (m *Machine) givesUp(h holding, n node.Name) bool {
+func (m *facts) givesUp(h holding, n node.Name) bool {
 	head := m.placer(h.app)
 	if n == m.cfg.Self && head.acceptsLoss() {
 		return true
@@ -146,7 +146,7 @@ func (m *Machine) givesUp(h holding, n node.Name) bool {
 }
 
 // hasBetterStandby reports whether a third node can start the app without a loss, or on a better copy that regent has made. It goes first, whatever its priority.
-func (m *Machine) hasBetterStandby(h holding, n node.Name) bool {
+func (m *facts) hasBetterStandby(h holding, n node.Name) bool {
 	head := m.placer(h.app)
 	return m.liveOwner(head) != n && len(m.lackedOn(head, n)) > 0 && slices.ContainsFunc(head.Spec.Nodes(), func(other node.Name) bool {
 		hasCopy := other != h.holder && m.dataOn(h.app, other).Holder == h.holder
@@ -168,7 +168,7 @@ func (a *app) acceptsLoss() bool {
 
 // leavesByDrain reports whether only a drain would bring the app to node n. The drained node need not be the holder:
 // a job has no data of its own on its owner until it has run there.
-func (m *Machine) leavesByDrain(paused bool, h holding, n node.Name) bool {
+func (m *facts) leavesByDrain(paused bool, h holding, n node.Name) bool {
 	if paused && m.isDrained(h.holder) {
 		return true
 	}
@@ -181,7 +181,7 @@ func (m *Machine) leavesByDrain(paused bool, h holding, n node.Name) bool {
 	return paused || forcedOut || m.liveOwner(head) == home
 }
 
-func (m *Machine) patience(paused bool, h holding, n node.Name) appdata.Patience {
+func (m *facts) patience(paused bool, h holding, n node.Name) appdata.Patience {
 	head := m.placer(h.app)
 	p := appdata.Patience{Timeout: appdata.Forever, Commanded: head.isStopped() || head.startedAgain()}
 	if m.leavesByDrain(paused, h, n) {
@@ -195,7 +195,7 @@ func (m *Machine) patience(paused bool, h holding, n node.Name) appdata.Patience
 	return p
 }
 
-func (m *Machine) waitEnds(h holding, n node.Name) Instant {
+func (m *facts) waitEnds(h holding, n node.Name) Instant {
 	paused := m.pauseOf(m.placer(h.app)) != nil
 	wait := m.patience(paused, h, n).Wait(m.fateOf(h))
 	if wait == appdata.Forever {
@@ -210,7 +210,7 @@ func (m *Machine) waitEnds(h holding, n node.Name) Instant {
 	return since.Add(wait)
 }
 
-func (m *Machine) fateOf(h holding) appdata.Fate {
+func (m *facts) fateOf(h holding) appdata.Fate {
 	mb, phase := m.memberOf[h.holder], m.reportOf(h.app, h.holder).phase
 	switch {
 	case m.isDrainedWithLoss(h.holder):
@@ -230,7 +230,7 @@ func (m *Machine) fateOf(h holding) appdata.Fate {
 }
 
 // fateWithoutData is for a holder that is up, and does not find its data.
-func (m *Machine) fateWithoutData(h holding) appdata.Fate {
+func (m *facts) fateWithoutData(h holding) appdata.Fate {
 	switch rec := m.placer(h.app).rec; {
 	case rec != nil && rec.Owner.Node == h.holder && m.live(rec.Owner): // it repairs its stamp, or its next start is refused
 		return appdata.Present
@@ -241,7 +241,7 @@ func (m *Machine) fateWithoutData(h holding) appdata.Fate {
 }
 
 // hearsSuccessor reports whether the node has restarted. It counts as down until the next heartbeat of its new process.
-func (m *Machine) hearsSuccessor(mb *member) bool {
+func (m *facts) hearsSuccessor(mb *member) bool {
 	return mb != nil && mb.successorAt != 0 && !m.passed(mb.successorAt.Add(m.cfg.Lease.Suspicion()))
 }
 
@@ -266,7 +266,7 @@ func (m *Machine) noteGivenUp(a *app) {
 }
 
 // returnsToHolder returns the node that gets a job back, or "". A job needs its data only at its next run, and its holder may return before that.
-func (m *Machine) returnsToHolder(a *app) node.Name {
+func (m *facts) returnsToHolder(a *app) node.Name {
 	if !a.schedule().IsSet() {
 		return ""
 	}
@@ -277,7 +277,7 @@ func (m *Machine) returnsToHolder(a *app) node.Name {
 }
 
 // anyHolder asks about the holder of each incomplete copy.
-func (m *Machine) anyHolder(a *app, is func(*member) bool) bool {
+func (m *facts) anyHolder(a *app, is func(*member) bool) bool {
 	fits := func(r appdata.Report) bool {
 		return dependsOnHolder(r) && r.Holder != m.cfg.Self && is(m.memberOf[r.Holder])
 	}
@@ -290,12 +290,12 @@ func (m *Machine) anyHolder(a *app, is func(*member) bool) bool {
 func dependsOnHolder(r appdata.Report) bool { return r.Incomplete || r.Final }
 
 // staysWithData reports whether only incomplete copies keep the app on node n.
-func (m *Machine) staysWithData(a *app, n node.Name) bool {
+func (m *facts) staysWithData(a *app, n node.Name) bool {
 	return a.home() == n && !m.hasOtherNode(a, n) && m.hasOtherNode(a, n, status.StandingIncomplete)
 }
 
 // bestIncomplete returns the node that would get the app if an operator accepted the loss, or "".
-func (m *Machine) bestIncomplete(a *app) (best node.Name) {
+func (m *facts) bestIncomplete(a *app) (best node.Name) {
 	for _, n := range a.Spec.Nodes() {
 		if why, _ := m.whyUnable(a, n); why != status.StandingIncomplete {
 			continue
@@ -309,7 +309,7 @@ func (m *Machine) bestIncomplete(a *app) (best node.Name) {
 }
 
 // refuseLoss refuses to bring the app to node n if that would lose data.
-func (m *Machine) refuseLoss(a *app, n node.Name) *Refusal {
+func (m *facts) refuseLoss(a *app, n node.Name) *Refusal {
 	lacked := m.lostByMove(a, n)
 	if len(lacked) == 0 {
 		return nil
@@ -333,7 +333,7 @@ func (m *Machine) refuseLoss(a *app, n node.Name) *Refusal {
 }
 
 // onlyCopiesCouldRun reports whether the app is free, and waits for its holder.
-func (m *Machine) onlyCopiesCouldRun(a *app) bool {
+func (m *facts) onlyCopiesCouldRun(a *app) bool {
 	return a.rec != nil && !m.live(a.rec.Owner) && m.bestIncomplete(a) != "" && !m.anyMayRun(a)
 }
 

@@ -90,7 +90,7 @@ func (j *jobRun) announceStop(m *Machine, a *app, why string) {
 		why = fmt.Sprintf("%s was stopped", head.App)
 	case why == "stopped":
 		why = fmt.Sprintf("the job was stopped on %s", m.cfg.Self)
-	case j.held != 0 && !j.idle && !j.delaysMove(m):
+	case j.held != 0 && !j.idle && !j.delaysMove(&m.facts):
 		why += ", and the move could wait no longer"
 	}
 	j.stop, j.stopped = why, m.now
@@ -101,14 +101,14 @@ func (j *jobRun) announceStop(m *Machine, a *app, why string) {
 // finishMax is how long a move waits for the run of a job that has no timeout.
 const finishMax = time.Hour
 
-func (j *jobRun) delaysMove(m *Machine) bool {
+func (j *jobRun) delaysMove(m *facts) bool {
 	limit := cmp.Or(time.Duration(j.schedule.Timeout), finishMax)
 	return j.schedule.IsSet() && !j.idle && (j.held == 0 || !m.passed(j.held.Add(limit)))
 }
 
 // awaitsJob reports whether the stop of an app waits for a run in its group. It never waits while a member is down,
 // because nothing starts that member before the move.
-func (m *Machine) awaitsJob(a *app) bool {
+func (m *facts) awaitsJob(a *app) bool {
 	members := slices.Concat(m.serviceOf(a), m.groupOrSelf(a))
 	hurries := func(b *app) bool { return !b.run.works() || m.urgentStopReason(b) != "" }
 	return !slices.ContainsFunc(members, hurries) && slices.ContainsFunc(m.groupOrSelf(a), func(b *app) bool { return b.run.job.delaysMove(m) })

@@ -18,7 +18,7 @@ import (
 // limited time. Each job has its own claim, so no rule in this file is needed to keep two runs apart.
 
 // split divides the apps that "with" joins to this app.
-func (m *Machine) split(a *app) (service, jobs []*app) {
+func (m *facts) split(a *app) (service, jobs []*app) {
 	all := m.joined(a)
 	n := slices.IndexFunc(all, func(b *app) bool { return b.Spec.Schedule.IsSet() })
 	if n < 0 {
@@ -29,7 +29,7 @@ func (m *Machine) split(a *app) (service, jobs []*app) {
 }
 
 // serviceOf returns the apps that a job follows, in start order. For all other apps it returns nil.
-func (m *Machine) serviceOf(a *app) []*app {
+func (m *facts) serviceOf(a *app) []*app {
 	if !a.schedule().IsSet() {
 		return nil
 	}
@@ -40,7 +40,7 @@ func (m *Machine) serviceOf(a *app) []*app {
 }
 
 // jobsOf returns the jobs that follow the app's group.
-func (m *Machine) jobsOf(a *app) []*app {
+func (m *facts) jobsOf(a *app) []*app {
 	if service, jobs := m.split(a); slices.Contains(service, a) {
 		return jobs
 	}
@@ -48,7 +48,7 @@ func (m *Machine) jobsOf(a *app) []*app {
 }
 
 // placer returns the app whose place is also that of this app.
-func (m *Machine) placer(a *app) *app {
+func (m *facts) placer(a *app) *app {
 	if service := m.serviceOf(a); service != nil {
 		return service[0]
 	}
@@ -61,7 +61,7 @@ func (a *app) isListedAsFollower() bool {
 }
 
 // isStoppedAlone reports whether a job has a stop of its own. A stop of its service gives both the same order.
-func (m *Machine) isStoppedAlone(job *app) bool {
+func (m *facts) isStoppedAlone(job *app) bool {
 	own := orderAbout(m, policy.KeyRun, job.App)
 	return own.Is(policy.OrderStop) && !slices.ContainsFunc(m.serviceOf(job), func(b *app) bool {
 		o := orderAbout(m, policy.KeyRun, b.App)
@@ -70,7 +70,7 @@ func (m *Machine) isStoppedAlone(job *app) bool {
 }
 
 // orderScope returns the apps that get an order about this app. A job with a stop of its own keeps that stop.
-func (m *Machine) orderScope(a *app, kind policy.KeyKind) []*app {
+func (m *facts) orderScope(a *app, kind policy.KeyKind) []*app {
 	jobs := slices.DeleteFunc(slices.Clone(m.jobsOf(a)), func(job *app) bool { return kind == policy.KeyRun && m.isStoppedAlone(job) })
 	return slices.Concat(m.groupOrSelf(a), jobs)
 }
@@ -118,7 +118,7 @@ func (m *Machine) commandJob(a *app, c *call) (refusal *Refusal, handled bool) {
 }
 
 // jobStartResult reports whether a job that follows an app waits for its times, or waiting longer is pointless.
-func (m *Machine) jobStartResult(a, head *app) (bool, *Refusal) {
+func (m *facts) jobStartResult(a, head *app) (bool, *Refusal) {
 	switch owner := m.liveOwner(head); {
 	case m.isRunning(a) && !a.isStopped() && !a.startedAgain():
 		return true, nil
@@ -131,7 +131,7 @@ func (m *Machine) jobStartResult(a, head *app) (bool, *Refusal) {
 }
 
 // jobIsBarred reports whether something keeps a job from running on the owner of its service.
-func (m *Machine) jobIsBarred(a, head *app) bool {
+func (m *facts) jobIsBarred(a, head *app) bool {
 	owner := m.liveOwner(head)
 	return owner != "" && (m.heldByRemark(a) || !m.isAble(a, owner, status.StandingUnstarted, status.StandingNoSession, status.StandingUnchecked))
 }
@@ -139,13 +139,13 @@ func (m *Machine) jobIsBarred(a, head *app) bool {
 // jobsSettleMax is how long a start of a service waits for its jobs, so that the next command finds them.
 const jobsSettleMax = 5 * time.Second
 
-func (m *Machine) awaitsJobStarts(head *app) bool {
+func (m *facts) awaitsJobStarts(head *app) bool {
 	starts := func(job *app) bool { return !m.isStoppedAlone(job) && !m.isRunning(job) && !m.jobIsBarred(job, head) }
 	return slices.ContainsFunc(m.jobsOf(head), starts) && !m.passed(head.since.Add(jobsSettleMax))
 }
 
 // ownsJobs reports whether some node still has a job of the app's group. A job that can't be killed does not count.
-func (m *Machine) ownsJobs(a *app) bool {
+func (m *facts) ownsJobs(a *app) bool {
 	return slices.ContainsFunc(m.jobsOf(a), func(job *app) bool {
 		_, stuck := m.stuckProcess(job)
 		return stuck == 0 && job.rec != nil && m.live(job.rec.Owner)
@@ -160,7 +160,7 @@ const (
 )
 
 // killsJobAt returns when the run of a job that stops is killed; 0: its service does not wait.
-func (m *Machine) killsJobAt(job *app) Instant {
+func (m *facts) killsJobAt(job *app) Instant {
 	service := m.serviceOf(job)
 	switch {
 	case service == nil || !job.run.stopping():
@@ -173,7 +173,7 @@ func (m *Machine) killsJobAt(job *app) Instant {
 }
 
 // awaitsJobStops reports whether a member of a service must let a job stop first, which may use its disk.
-func (m *Machine) awaitsJobStops(a *app) bool {
+func (m *facts) awaitsJobStops(a *app) bool {
 	return slices.ContainsFunc(m.jobsOf(a), func(job *app) bool {
 		if job.run == nil || job.run.stuckPID != 0 {
 			return false
@@ -184,7 +184,7 @@ func (m *Machine) awaitsJobStops(a *app) bool {
 }
 
 // whyRunsWait returns what a job's runs lack now, apart from its disks.
-func (m *Machine) whyRunsWait(a *app) string {
+func (m *facts) whyRunsWait(a *app) string {
 	if b := m.awaitedApp(a); b != nil {
 		return fmt.Sprintf("%s does not run", b.App)
 	}

@@ -123,18 +123,18 @@ func (m *Machine) anyBecomesDistributed() bool {
 
 // cutOff reports whether this node may have missed a change of the specification. Such a node refuses to
 // start a local app, but a start from its boot options waits instead.
-func (m *Machine) cutOff() bool {
+func (m *facts) cutOff() bool {
 	return m.spec.adopted > 0 && (m.spec.newer || m.cannotReadStore() || m.lease.Lapsed() || m.lease.EverLost() && m.lease.Session() == "")
 }
 
 // notAdmittedInTime reports whether a command has timed out waiting for a local app's first start.
-func (m *Machine) notAdmittedInTime(c *call) bool {
+func (m *facts) notAdmittedInTime(c *call) bool {
 	return c.app.Spec == nil && !c.app.admitted && !c.AtBoot && m.awaitedApp(c.app) == nil && m.passed(c.at.Add(commandTimeout))
 }
 
 // announces reports whether this node's next session record should list the app as a local app that may
 // run here.
-func (m *Machine) announces(a *app) bool {
+func (m *facts) announces(a *app) bool {
 	if a.Spec != nil {
 		return false
 	}
@@ -162,7 +162,7 @@ func (m *Machine) announceLocalApps() string {
 
 // mustWithdraw reports whether this node must close its session before it exits, because its session
 // record lists local apps. Otherwise other nodes would assume that those apps still run.
-func (m *Machine) mustWithdraw() bool { return len(m.self.local) > 0 && m.mayWrite() }
+func (m *facts) mustWithdraw() bool { return len(m.self.local) > 0 && m.mayWrite() }
 
 // admits reports whether a local app may make its first start here. The node's session record must list
 // the app, and no node may still treat the app as distributed.
@@ -172,7 +172,7 @@ func (m *Machine) admits(a *app) bool {
 	}
 	own := m.bucket.mirror[m.self.key].Node
 	if a.announced == 0 || own == nil || own.Session != m.lease.Session() || own.Seq < a.announced {
-		m.bucket.watched = true
+		m.collector.awaitChange()
 		return false
 	}
 	return m.mayWriteApps() && m.spec.inForce() && m.spec.readable() && !m.mayRunDistributed(a)
@@ -183,7 +183,7 @@ func (m *Machine) admits(a *app) bool {
 // for so long can't read the store or has lost its lease, so it can't claim the app.
 func (m *Machine) mayRunDistributed(a *app) bool {
 	if rec := m.undistributedRecords[a.App].App; rec != nil && m.live(rec.Owner) {
-		m.bucket.watched = true
+		m.collector.awaitChange()
 		return true
 	}
 	behind := func(mb *member) bool {
@@ -194,18 +194,18 @@ func (m *Machine) mayRunDistributed(a *app) bool {
 }
 
 // mayRunLocally reports whether a node may run a local copy of an app that is distributed here.
-func (m *Machine) mayRunLocally(a *app) bool {
+func (m *facts) mayRunLocally(a *app) bool {
 	// Until the mirror has caught up with the specification and with this node's registration, it may
 	// lack a session record that lists the app as local.
 	if m.bucket.seq < m.spec.adopted || m.bucket.seq < m.lease.FirstRev() {
-		m.bucket.watched = true
+		m.collector.awaitChange()
 		return true
 	}
 	return !m.spec.inForce() || m.localCopy(a) != "" || m.heldByRemark(a)
 }
 
 // localCopy returns a node whose local copy of a distributed app is not known to be gone.
-func (m *Machine) localCopy(a *app) node.Name {
+func (m *facts) localCopy(a *app) node.Name {
 	runs := m.anyReport(a, func(_ *member, ab *AppHeartbeat) bool { return ab.Running })
 	for _, mb := range m.members {
 		if (runs || len(mb.local) > 0) && m.hasLocal(mb, a.App, a.reportBy(mb.name)) {
@@ -217,7 +217,7 @@ func (m *Machine) localCopy(a *app) node.Name {
 
 // hasLocal reports whether a node may run the app as a local one. For a hidden node, only its
 // heartbeats say so.
-func (m *Machine) hasLocal(mb *member, name policy.App, said AppHeartbeat) bool {
+func (m *facts) hasLocal(mb *member, name policy.App, said AppHeartbeat) bool {
 	if !slices.Contains(mb.local, string(name)) {
 		return said.Running && (mb.isUp() || mb.heartbeat.Hidden) && !m.isForgotten(mb)
 	}

@@ -32,6 +32,8 @@
 // An input only updates what the machine knows. Then decide looks at the node and at the apps on its agenda,
 // and orders what is missing. So a lost, late or repeated input costs time, but never correctness.
 //
+// What the machine knows is in the type facts, whose methods are questions without effects.
+//
 // The mirror is this node's copy of the records; it may be behind. A field named Process holds the ID
 // of one process of a node: a node that restarts gets a new ID.
 //
@@ -51,7 +53,6 @@ import (
 	"github.com/regent/regent/policy/machine/internal/lease"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/standby"
-	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/policy/trouble/fault"
 )
 
@@ -128,57 +129,34 @@ type Instant = clock.Instant
 const never = clock.Never
 
 // Machine runs the protocol for one node. It is not safe for concurrent use.
+//
+// Its own fields and methods are for changing the facts, and for acting on them.
 type Machine struct {
-	cfg  Config
-	now  Instant
-	born Instant
+	facts
 
-	phase     NodePhase
 	closing   closing
-	lease     lease.State
-	bucket    bucket
-	disk      disk.State
 	heartbeat heartbeats
 	agenda    agenda
 	shown     shown
 	steerer   dataSteerer
 
-	firstListed []node.Name // see findFirstListed
-	wardenFails bool        // only for display
-
-	remarks     status.Remarks
-	fileSystems []FileSystem
-
-	self                 *member   // this node's session record, and other processes with this node's name
-	members              []*member // all other nodes, sorted by name
-	memberOf             map[node.Name]*member
-	apps                 []*app // sorted by name
 	appOf                map[policy.App]*app
 	undistributedRecords map[policy.App]policy.Record // records of apps that are not distributed here
 	permits              map[policy.App]*record       // stored permissions
-	spec                 spec
-	files                files
-	orders               []*orderRecord // sorted by key
-	orderCalls           []*call        // commands that wait for the result of an order, oldest first
+	orderCalls           []*call                      // commands that wait for the result of an order, oldest first
 
-	requests        map[RequestID]*request
-	requestSeq      RequestID
-	throttle        throttle
-	runs            map[InstanceID]*app
-	distributedRuns int // how many of the runs have a claim
-	runSeq          InstanceID
-	callSeq         uint64
+	requests   map[RequestID]*request
+	requestSeq RequestID
+	throttle   throttle
+	runs       map[InstanceID]*app
+	runSeq     InstanceID
+	callSeq    uint64
 
-	stall         span // the last slow renewal
-	freeze        span // the last freeze of this process; the heartbeats of that time still wait
-	outage        outage
-	slowFailovers uint64
-	proofsIgnored uint64   // see Status.ProofsIgnored
 	loads         weights  // apps per node in the current round; nil: not counted yet
 	takeoverLoads weights  // the same for takeovers; only this node knows them, and all nodes must agree about loads
 	dirty         bool     // something that decisions depend on has changed
 	decided       uint64   // how often decide was called
-	wakeAt        Instant  // when a decision may change without any input
+	wakeups       wakeups  // when a decision may change without any input
 	answers       []Action // replies to commands; they wait until the other nodes are told of the change
 	actions       []Action
 }
@@ -189,15 +167,18 @@ func New(cfg Config, now Instant) *Machine {
 		cfg.Shortage = func() policy.Shortage { return "" }
 	}
 	m := &Machine{
-		cfg: cfg, now: now, born: now, dirty: true, phase: PhaseSyncing, outage: outage{until: now},
-		lease:                lease.New(cfg.Lease, cfg.Memory.Longest),
-		self:                 newMember(cfg.Self),
-		disk:                 disk.New(cfg.Memory, cfg.Lease.TTL),
-		memberOf:             map[node.Name]*member{},
+		facts: facts{
+			cfg: cfg, now: now, born: now, phase: PhaseSyncing, outage: outage{until: now},
+			lease:    lease.New(cfg.Lease, cfg.Memory.Longest),
+			self:     newMember(cfg.Self),
+			disk:     disk.New(cfg.Memory, cfg.Lease.TTL),
+			memberOf: map[node.Name]*member{},
+			spec:     spec{record: record{key: policy.ConfigKey()}, current: *cfg.Specification, files: cfg.Specification.Digest},
+		},
+		dirty:                true,
 		appOf:                map[policy.App]*app{},
 		undistributedRecords: map[policy.App]policy.Record{},
 		permits:              map[policy.App]*record{},
-		spec:                 spec{record: record{key: policy.ConfigKey()}, current: *cfg.Specification, files: cfg.Specification.Digest},
 		requests:             map[RequestID]*request{},
 		throttle:             throttle{open: map[RequestID]Instant{}, room: roomMin},
 		runs:                 map[InstanceID]*app{},
@@ -224,13 +205,15 @@ func (m *Machine) Step(now Instant, inputs ...Input) []Action {
 	if m.phase == PhaseLeft {
 		return nil
 	}
+	m.collectWakeups()
+	defer m.ignoreWakeups()
 	m.agenda.decided = m.agenda.decided[:0]
 	// Check the deadline first: an acknowledgement that comes too late must not extend the session.
 	m.fenceIfDue()
 	for _, in := range inputs {
 		in.apply(m)
 	}
-	if m.dirty || m.now >= m.wakeAt {
+	if m.dirty || m.now >= m.wakeups.at {
 		m.decide()
 	}
 	m.decideHeartbeat()
@@ -247,7 +230,7 @@ func (m *Machine) Wake() Instant {
 	if m.dirty {
 		return m.now
 	}
-	return min(m.wakeAt, m.heartbeat.wake(), m.lease.Ends(m.moment()))
+	return min(m.wakeups.at, m.heartbeat.wake(), m.lease.Ends(m.moment()))
 }
 
 // Decided changes whenever the Status may have changed.
@@ -268,7 +251,7 @@ func (m *Machine) decide() {
 	defer m.closeAgenda()
 	for range decideRoundsMax {
 		m.dirty = false
-		m.wakeAt = never
+		m.wakeups.at = never
 		m.loads, m.takeoverLoads = nil, nil
 		for _, step := range steps {
 			if step(); m.phase == PhaseLeft {
@@ -293,22 +276,6 @@ func (m *Machine) markDirty() { m.dirty = true }
 
 // markChanged makes the machine decide again, and tell the other nodes at once.
 func (m *Machine) markChanged() { m.dirty, m.heartbeat.changed = true, true }
-
-// passed reports whether the time has come. If not, the machine wakes up at that time.
-func (m *Machine) passed(at Instant) bool {
-	if m.now < at {
-		m.agenda.waitsUntil = earlier(m.agenda.waitsUntil, at)
-	}
-	return m.basisPassed(at)
-}
-
-// basisPassed is like passed, for a time that changes the basis. No app stays on the agenda for such a time.
-func (m *Machine) basisPassed(at Instant) bool {
-	if m.now < at {
-		m.wakeAt = min(m.wakeAt, at)
-	}
-	return m.now >= at
-}
 
 // firstWhere returns the first element that passes the filter, or nil.
 func firstWhere[T any](list []*T, is func(*T) bool) *T {

@@ -45,7 +45,7 @@ func (r *rig) frozen(n node.Name, change func(*policy.SessionRecord)) policy.Rec
 
 func TestInventedNodesShareOneLimit(t *testing.T) {
 	const apps = unknownAppsMax * 3 / 5
-	m := &Machine{memberOf: map[node.Name]*member{}, bucket: bucket{ready: true}}
+	m := &Machine{facts: facts{memberOf: map[node.Name]*member{}, bucket: bucket{ready: true}}}
 	m.member("real@x").rev = 1
 	var kept []int
 	for _, n := range nodes("a@x", "b@x", "c@x", "real@x") {

@@ -22,13 +22,12 @@ type bucket struct {
 	maybeSetBack bool         // the mirror's revision went down, and the cause is not known yet
 	wasSetBack   bool         // the store was certainly rolled back, so acknowledged writes are lost
 
-	mirror  map[policy.Key]policy.Record // nil: the store has sent nothing yet
-	at      policy.Revision              // revision of the mirror
-	seq     policy.Revision              // highest revision that the mirror had
-	ready   bool                         // the mirror was complete once: a record that was not in it does not exist
-	lost    string                       // why the mirror is not current; empty: it is
-	lostAt  Instant
-	watched bool // a decision waits for the next change, even if that is only a renewal
+	mirror map[policy.Key]policy.Record // nil: the store has sent nothing yet
+	at     policy.Revision              // revision of the mirror
+	seq    policy.Revision              // highest revision that the mirror had
+	ready  bool                         // the mirror was complete once: a record that was not in it does not exist
+	lost   string                       // why the mirror is not current; empty: it is
+	lostAt Instant
 
 	exposed bool // see policy.View
 
@@ -57,8 +56,8 @@ func (in Viewed) apply(m *Machine) {
 	} else {
 		m.updateMirror(v)
 	}
-	if b.watched && v.Seq > b.seq {
-		b.watched = false
+	if m.wakeups.onChange && v.Seq > b.seq {
+		m.wakeups.onChange = false
 		m.markDirty()
 	}
 	b.seq = max(b.seq, v.Seq)
@@ -239,6 +238,6 @@ func (m *Machine) revisionReused(c policy.Record) {
 }
 
 // knowsRecordOf reports whether this node has a current record of the app, and understands it.
-func (m *Machine) knowsRecordOf(a *app) bool {
+func (m *facts) knowsRecordOf(a *app) bool {
 	return m.bucket.ready && m.bucket.lost == "" && a.rec != nil && !a.newer && (!m.spec.newer || m.spec.settled())
 }

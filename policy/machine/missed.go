@@ -26,6 +26,7 @@ func (m *Machine) findMissedApplies() {
 	var now missedApplies
 	tells := func(mb *member) bool { return mb.heartbeat.Config != nil && len(mb.heartbeat.Config.Replaced) > 0 }
 	if len(m.files.Files.Replaced) > 0 || m.anyMember(tells) {
+		m.keepComparisonOfFiles()
 		now = missed.ByNode(m.filesReports())
 	}
 	if !maps.EqualFunc(now, m.files.missed, slices.Equal) {
@@ -35,13 +36,13 @@ func (m *Machine) findMissedApplies() {
 }
 
 // hasOldSettings reports whether node n has missed an apply that has changed the app, a member of its group, or a job that follows it.
-func (m *Machine) hasOldSettings(a *app, n node.Name) bool {
+func (m *facts) hasOldSettings(a *app, n node.Name) bool {
 	isOld := func(b *app) bool { return m.files.missed.has(n, b.App) }
 	return len(m.files.missed[n]) > 0 && (slices.ContainsFunc(m.groupOrSelf(a), isOld) || slices.ContainsFunc(m.jobsOf(a), isOld))
 }
 
 // leavesToNewerSettings reports whether this node must not take the app, because it has missed an apply.
-func (m *Machine) leavesToNewerSettings(a *app) bool {
+func (m *facts) leavesToNewerSettings(a *app) bool {
 	self := m.cfg.Self
 	if a.Spec == nil || !m.hasOldSettings(a, self) || m.serviceOf(a) != nil { // such a job follows its app
 		return false

@@ -33,7 +33,7 @@ type orderCall struct {
 	unwritten []*orderRecord // each member of a group has its own record
 }
 
-func (m *Machine) findOrder(k policy.Key) (int, bool) {
+func (m *facts) findOrder(k policy.Key) (int, bool) {
 	return slices.BinarySearchFunc(m.orders, k, func(r *orderRecord, k policy.Key) int {
 		return cmp.Or(cmp.Compare(r.key.Kind, k.Kind), cmp.Compare(r.key.Name, k.Name))
 	})
@@ -48,8 +48,16 @@ func (m *Machine) orderRecord(k policy.Key) *orderRecord {
 	return m.orders[i]
 }
 
+// recordOfOrder is like orderRecord, but adds no record. The result is blank for an unknown key.
+func (m *facts) recordOfOrder(k policy.Key) *orderRecord {
+	if i, found := m.findOrder(k); found {
+		return m.orders[i]
+	}
+	return &orderRecord{}
+}
+
 // orderAbout returns the latest order of a kind about an app or a node, or nil.
-func orderAbout[N ~string](m *Machine, kind policy.KeyKind, name N) *policy.Order {
+func orderAbout[N ~string](m *facts, kind policy.KeyKind, name N) *policy.Order {
 	if i, found := m.findOrder(policy.Key{Kind: kind, Name: string(name)}); found {
 		return m.orders[i].last
 	}
@@ -58,7 +66,7 @@ func orderAbout[N ~string](m *Machine, kind policy.KeyKind, name N) *policy.Orde
 
 // groupOrder returns the order of a kind that holds for the app's group, or nil. That is the latest order about any
 // member. But a stop of one member comes first: the member may have joined the group later, and nobody has started it.
-func (m *Machine) groupOrder(a *app, kind policy.KeyKind) (holds *policy.Order) {
+func (m *facts) groupOrder(a *app, kind policy.KeyKind) (holds *policy.Order) {
 	for _, b := range m.groupOrSelf(a) {
 		o, stops := orderAbout(m, kind, b.App), holds.Is(policy.OrderStop)
 		if o != nil && (holds == nil || o.Is(policy.OrderStop) && !stops || o.Is(policy.OrderStop) == stops && o.Serial > holds.Serial) {
@@ -166,7 +174,7 @@ func (m *Machine) queueOrder(c *call, o policy.Order) {
 
 // refuseOrder returns why an order must not be written, or nil. It is asked again before each write,
 // because other orders may have come first.
-func (m *Machine) refuseOrder(c *call) *Refusal {
+func (m *facts) refuseOrder(c *call) *Refusal {
 	o := &c.order
 	if slices.ContainsFunc(c.unwritten, func(r *orderRecord) bool { return r.newer }) {
 		return &Refusal{RefuseGivenUp, "the last such command was " + policy.ByNewer}
@@ -191,7 +199,7 @@ func (m *Machine) refuseOrder(c *call) *Refusal {
 }
 
 // refuseEarlierEnd refuses a drain or a pause that would end before the one that another operator has given.
-func (m *Machine) refuseEarlierEnd(c *call) *Refusal {
+func (m *facts) refuseEarlierEnd(c *call) *Refusal {
 	o := orderAbout(m, c.order.Key().Kind, c.order.Name)
 	if !o.Is(c.order.Verb) || o.By == c.By || c.For == 0 || o.Until != 0 && o.Until <= m.cfg.Wall().Add(c.For) {
 		return nil
@@ -199,7 +207,7 @@ func (m *Machine) refuseEarlierEnd(c *call) *Refusal {
 	return refuse(RefuseShorter, "%s. That still holds. This command would end it earlier, so nothing has changed", o.Sentence(nil))
 }
 
-func (m *Machine) refuseUnknownNode(n node.Name) *Refusal {
+func (m *facts) refuseUnknownNode(n node.Name) *Refusal {
 	mb := m.memberOf[n]
 	listed := slices.ContainsFunc(m.apps, func(a *app) bool { return a.listed(n) })
 	if n == m.cfg.Self || listed || mb != nil && mb.lastRun() != "" || m.isDrained(n) || !m.bucket.ready {
@@ -210,7 +218,7 @@ func (m *Machine) refuseUnknownNode(n node.Name) *Refusal {
 
 // mayOrder reports whether this node may write an order. It needs a lease, because a store without a quorum
 // may apply a write much later.
-func (m *Machine) mayOrder() bool {
+func (m *facts) mayOrder() bool {
 	return m.phase == PhaseUp && m.bucket.lost == "" && (m.lease.Valid(m.now) || m.cfg.Hidden)
 }
 
@@ -266,7 +274,7 @@ func (m *Machine) writeOrderOf(c *call, r *orderRecord) {
 // nextSerial returns a serial above those of all orders about the app's group. The app may be nil. The
 // result is at least the time of day: a node that is cut off may remember an order from a lost bucket,
 // and the new order must replace that one too.
-func (m *Machine) nextSerial(a *app, kind policy.KeyKind) int64 {
+func (m *facts) nextSerial(a *app, kind policy.KeyKind) int64 {
 	serial := max(int64(m.cfg.Wall()), 1)
 	if a == nil {
 		return serial
@@ -288,7 +296,7 @@ func (m *Machine) writeOrder(r *orderRecord, o policy.Order) {
 }
 
 // isLost reports whether this node remembers a later order than the store has.
-func (m *Machine) isLost(r *orderRecord) bool {
+func (m *facts) isLost(r *orderRecord) bool {
 	return r.last != nil && !r.newer && (!r.readable() || r.value.Order != r.last)
 }
 
@@ -296,7 +304,7 @@ func (m *Machine) isLost(r *orderRecord) bool {
 //   - Every node ends the order when its duration has passed since the node read the order.
 //   - The node that wrote the order also ends it at the time Until.
 //   - While that writer is down, a node that has joined after the order ends it at Until too.
-func (m *Machine) hasExpired(r *orderRecord) bool {
+func (m *facts) hasExpired(r *orderRecord) bool {
 	o := r.last
 	if !o.Is(policy.OrderPause) && !o.Is(policy.OrderDrain) || o.Until == 0 || r.newer {
 		return false
@@ -333,7 +341,7 @@ func (m *Machine) orderResult(c *call) (bool, *Refusal) {
 		}
 		return true, m.giveUpOrder(c, noQuorum)
 	}
-	o := orderAbout(m, c.order.Key().Kind, c.order.Name)
+	o := orderAbout(&m.facts, c.order.Key().Kind, c.order.Name)
 	if c.app != nil {
 		o = m.groupOrder(c.app, o.Key().Kind)
 	}
@@ -345,7 +353,7 @@ func (m *Machine) orderResult(c *call) (bool, *Refusal) {
 	case m.bucket.lost != "":
 		return m.passed(m.bucket.lostAt.Add(commandTimeout)), &Refusal{RefuseGivenUp, "the command is stored, but there is no quorum now. The cluster continues when the quorum is back"}
 	case m.bucket.seq < c.writtenRev: // first read all records that were written before the order
-		m.bucket.watched = true
+		m.collector.awaitChange()
 		return false, nil
 	case behind != "":
 		return m.passed(c.at.Add(commandTimeout)), refuse(RefuseBehind, "%s can't read the records now, and will follow the command later", behind)
@@ -380,7 +388,7 @@ func (m *Machine) giveUpOrder(c *call, why string) *Refusal {
 }
 
 // nodeBehind returns a node that is up and has not read the order at this revision, or "".
-func (m *Machine) nodeBehind(rev policy.Revision) node.Name {
+func (m *facts) nodeBehind(rev policy.Revision) node.Name {
 	for _, mb := range m.members {
 		if mb.isUp() && mb.heartbeat.Phase == PhaseUp && (!mb.known || mb.heartbeat.Seq < rev) {
 			return mb.name

@@ -138,7 +138,7 @@ func (m *Machine) passedOn(a *app) bool {
 //   - A failover fails to start, or a node was told at boot to run the app.
 //   - The app crashes again and again, and on_crash_loop is next_node.
 //   - The app makes its node exit: that is a failover.
-func (m *Machine) endStops(a *app, end runEnd) bool {
+func (m *facts) endStops(a *app, end runEnd) bool {
 	switch {
 	case end.stopped(), end.followUp != noRestart, m.serviceOf(a) != nil:
 		return false
@@ -164,7 +164,7 @@ func (a *app) hasEndedNodes() bool { return a.isStopped() && len(a.rec.Ended) > 
 // hasEndedAllItsNodes reports whether the app was stopped because it made nodes exit, and no node is left
 // that it has not ended within endedWindow. A supervisor boots those nodes again, and their --start must
 // not go on ending them.
-func (m *Machine) hasEndedAllItsNodes(a *app) bool {
+func (m *facts) hasEndedAllItsNodes(a *app) bool {
 	if !a.hasEndedNodes() {
 		return false
 	}
@@ -191,7 +191,7 @@ func (m *Machine) markEnded(a *app) {
 	})
 }
 
-func (m *Machine) hasEndedAnotherNode(rec *policy.AppRecord) bool {
+func (m *facts) hasEndedAnotherNode(rec *policy.AppRecord) bool {
 	return slices.ContainsFunc(rec.Ended, func(e policy.EndedNode) bool { return e.Node != m.cfg.Self && recent(e, m.cfg.Wall()) })
 }
 

@@ -12,7 +12,7 @@ import (
 // that loses its lease still kills its apps.
 
 // pauseOf returns the record of the pause that holds the app, or nil.
-func (m *Machine) pauseOf(a *app) *orderRecord {
+func (m *facts) pauseOf(a *app) *orderRecord {
 	for _, o := range []*policy.Order{orderAbout(m, policy.KeyPause, ""), m.groupOrder(a, policy.KeyPause)} {
 		if o.Is(policy.OrderPause) {
 			i, _ := m.findOrder(o.Key())
@@ -24,7 +24,7 @@ func (m *Machine) pauseOf(a *app) *orderRecord {
 
 // heldOn returns the only node that may run a paused app. It returns "" if there is no pause, or if a
 // command moves the app. Such a move lasts until the app has started on some node.
-func (m *Machine) heldOn(a *app) node.Name {
+func (m *facts) heldOn(a *app) node.Name {
 	home := a.home()
 	if home == "" || m.pauseOf(a) == nil || a.rec.Next.Command && m.live(a.rec.Next) {
 		return ""
@@ -63,7 +63,7 @@ type HeldMove struct {
 	Text  string `json:"text"`
 }
 
-func (m *Machine) heldMoves() (all []HeldMove) {
+func (m *facts) heldMoves() (all []HeldMove) {
 	for _, r := range m.orders {
 		if r.last.Is(policy.OrderPause) {
 			for _, text := range r.held[:min(len(r.held), heldMax-len(all))] {

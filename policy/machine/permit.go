@@ -18,7 +18,7 @@ type permission struct {
 	persist      *bool // a permission that is not in the store yet
 }
 
-func (m *Machine) permittedOn(a *app, n node.Name) bool {
+func (m *facts) permittedOn(a *app, n node.Name) bool {
 	if n == m.cfg.Self {
 		return a.permitted
 	}
@@ -26,7 +26,7 @@ func (m *Machine) permittedOn(a *app, n node.Name) bool {
 }
 
 // nobodyPermitted reports whether no node that is up may run the app. Then a start returns at once.
-func (m *Machine) nobodyPermitted(a *app) bool {
+func (m *facts) nobodyPermitted(a *app) bool {
 	return !slices.ContainsFunc(a.Spec.Nodes(), func(n node.Name) bool {
 		return (n == m.cfg.Self || m.memberOf[n].isUp()) && m.permittedOn(a, n) && !m.isDrainedFor(a, n)
 	})
@@ -90,7 +90,7 @@ func (m *Machine) permitResult(a *app, c *call) (bool, *Refusal) {
 }
 
 // unstoredPermit returns the app, or a member of its group, whose permission is not stored yet; or nil.
-func (m *Machine) unstoredPermit(a *app) *app {
+func (m *facts) unstoredPermit(a *app) *app {
 	return firstWhere(m.orderScope(a, policy.KeyPermit), func(b *app) bool { return b.persist != nil })
 }
 

@@ -15,7 +15,7 @@ import (
 // were placed on it in this round.
 type weights map[node.Name]int
 
-func (m *Machine) countWeights() weights {
+func (m *facts) countWeights() weights {
 	w := weights{}
 	for _, a := range m.apps {
 		switch {
@@ -56,13 +56,13 @@ func (m *Machine) roundLoads() weights {
 }
 
 // shortlist returns the candidates among which the app's list decides.
-func (m *Machine) shortlist(a *app, candidates []node.Name) []node.Name {
+func (m *facts) shortlist(a *app, candidates []node.Name) []node.Name {
 	return m.preferSameSettings(a, m.skipFailed(a, candidates))
 }
 
 // skipFailed makes a failed app try the rest of its node list before it returns to a node where it has
 // failed. Otherwise nodes whose starts hang would pass the app among themselves.
-func (m *Machine) skipFailed(a *app, all []node.Name) []node.Name {
+func (m *facts) skipFailed(a *app, all []node.Name) []node.Name {
 	if a.rec == nil || m.live(a.rec.Owner) || a.rec.Error == "" {
 		return all
 	}
@@ -83,7 +83,7 @@ const equalsWait = time.Second
 // expected reports whether node n should be a candidate for a first start, although the start command may
 // not have reached n yet. This lasts for equalsWait. So among equal nodes the one with the fewest apps
 // wins, not the one that got the command first.
-func (m *Machine) expected(a *app, n node.Name) bool {
+func (m *facts) expected(a *app, n node.Name) bool {
 	return a.rec.First == policy.FirstWait && n != m.cfg.Self && m.awaitable(a, n, m.cfg.Self) && !m.passed(a.since.Add(equalsWait))
 }
 
@@ -142,7 +142,7 @@ func (m *Machine) stopAwaiting(n node.Name) {
 // mayStillBeStarted reports whether node n only lacks a start command, so that the waiter should wait
 // for it. If the last start on n has failed, the command must come within fitness.FirstPause. The same holds
 // after a failed first start on another node, because that failure has undone the start on n too.
-func (m *Machine) mayStillBeStarted(a *app, n, waiter node.Name) bool {
+func (m *facts) mayStillBeStarted(a *app, n, waiter node.Name) bool {
 	if !m.awaitable(a, n, waiter) || m.reportOf(a, n).Started {
 		return false
 	}
@@ -154,21 +154,21 @@ func (m *Machine) mayStillBeStarted(a *app, n, waiter node.Name) bool {
 
 // comingUp reports whether node n has no session or no result of its check yet, as when all nodes boot at once. This node
 // waits for n at most one lease.
-func (m *Machine) comingUp(a *app, n node.Name) bool {
+func (m *facts) comingUp(a *app, n node.Name) bool {
 	r := m.reportOf(a, n)
 	return m.awaitable(a, n, m.cfg.Self) && (!r.hasSession || r.Unable == status.StandingUnchecked) && !m.passed(a.since.Add(m.cfg.Lease.TTL))
 }
 
 // isUnheardVoter reports whether node n is a voter that this node has not heard in the first lease of its first boot. A new
 // cluster has a bucket only if all voters are up, but two of them may connect a second later.
-func (m *Machine) isUnheardVoter(n node.Name) bool {
+func (m *facts) isUnheardVoter(n node.Name) bool {
 	mb, isNew := m.memberOf[n], m.cfg.Memory.Identity == "" && !m.bucket.notFirst
 	return isNew && slices.Contains(m.cfg.Voters, n) && (mb == nil || mb.process == "") && !m.passed(m.bucket.since.Add(m.cfg.Lease.TTL))
 }
 
 // awaitable reports whether node n may soon be able to run the app, so that the waiter may wait for it. A
 // failure on n is ignored, because it happened before this start.
-func (m *Machine) awaitable(a *app, n, waiter node.Name) bool {
+func (m *facts) awaitable(a *app, n, waiter node.Name) bool {
 	if waiter == m.cfg.Self && slices.Contains(a.firstStart.ended, n) {
 		return false // this node has given up on n; other nodes keep their own lists
 	}
@@ -181,7 +181,7 @@ func (m *Machine) awaitable(a *app, n, waiter node.Name) bool {
 
 // awaitsLeaseOfOthers reports whether this node has just got its lease, and an equal or better node is about to get one.
 // When the quorum returns, all nodes register at once. The node that happens to be first must not take all apps.
-func (m *Machine) awaitsLeaseOfOthers(a *app) bool {
+func (m *facts) awaitsLeaseOfOthers(a *app) bool {
 	registers := func(n node.Name) bool {
 		if a.Spec.Better(m.cfg.Self, n) || m.candidate(a, n) {
 			return false
@@ -197,7 +197,7 @@ func (m *Machine) awaitsLeaseOfOthers(a *app) bool {
 }
 
 // chosen returns the node that should run the app now, or "".
-func (m *Machine) chosen(a *app, load weights) node.Name {
+func (m *facts) chosen(a *app, load weights) node.Name {
 	candidates := slices.DeleteFunc(a.Spec.Nodes(), func(n node.Name) bool { return !m.candidate(a, n) })
 	return a.Spec.Choose(m.shortlist(a, candidates), load, m.liveOwner(a))
 }

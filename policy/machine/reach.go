@@ -33,16 +33,16 @@ func (in ReachProbed) apply(m *Machine) {
 const followStartMax = 2 * time.Second
 
 // waitsFor reports whether an app without an owner should wait for node n.
-func (m *Machine) waitsFor(head *app, n node.Name) bool {
+func (m *facts) waitsFor(head *app, n node.Name) bool {
 	ignore := []status.Standing{status.StandingFailed, status.StandingUnchecked}
-	if o := m.runOrder(head); !head.started || o.Is(policy.OrderStart) && !m.passed(m.orderRecord(o.Key()).since.Add(followStartMax)) {
+	if o := m.runOrder(head); !head.started || o.Is(policy.OrderStart) && !m.passed(m.recordOfOrder(o.Key()).since.Add(followStartMax)) {
 		ignore = append(ignore, status.StandingUnstarted)
 	}
 	return m.isAble(head, n, ignore...) && (!m.failedOn(head, n) || m.retryIsDue(head, n))
 }
 
 // reachOfGroup returns what this node and the others find for all addresses of the app's group.
-func (m *Machine) reachOfGroup(a *app) (own policy.Reach, peers []fitness.Peer) {
+func (m *facts) reachOfGroup(a *app) (own policy.Reach, peers []fitness.Peer) {
 	group := m.groupOrSelf(a)
 	head, owner := group[0], m.liveOwner(group[0])
 	for _, b := range group {

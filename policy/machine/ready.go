@@ -28,7 +28,7 @@ func (m *Machine) noteSlowStart(a *app) {
 }
 
 // startOverdue reports whether the app's instance should be up by now, and is not.
-func (m *Machine) startOverdue(a *app) bool {
+func (m *facts) startOverdue(a *app) bool {
 	if a.run == nil || a.run.up || a.run.goneAt != 0 || a.run.stopping() || a.Spec == nil && a.StartLimit == 0 {
 		return false
 	}
@@ -112,7 +112,7 @@ func (a *app) readiness() (unready bool, c policy.Condition) {
 	return (a.StartLimit > 0 || a.run.slow) && !a.run.up || a.run.goneAt != 0 && !a.run.stopping(), c
 }
 
-func (m *Machine) readinessOn(a *app, n node.Name) (unready bool, c policy.Condition) {
+func (m *facts) readinessOn(a *app, n node.Name) (unready bool, c policy.Condition) {
 	if n == m.cfg.Self {
 		return a.readiness()
 	}
@@ -121,7 +121,7 @@ func (m *Machine) readinessOn(a *app, n node.Name) (unready bool, c policy.Condi
 }
 
 // readyOn returns the nodes on which the app has completed its start, and works.
-func (m *Machine) readyOn(a *app) []node.Name {
+func (m *facts) readyOn(a *app) []node.Name {
 	if a.Spec == nil {
 		return m.localCopiesUp(a)
 	}
@@ -136,24 +136,24 @@ func (m *Machine) readyOn(a *app) []node.Name {
 	return []node.Name{n}
 }
 
-func (m *Machine) localCopiesUp(a *app) []node.Name {
+func (m *facts) localCopiesUp(a *app) []node.Name {
 	return m.nodesWhere(a, a.run != nil && a.run.up, func(ab AppHeartbeat) bool { return ab.Running })
 }
 
 // ownerRuns reports whether the live owner has an instance that neither starts nor stops.
-func (m *Machine) ownerRuns(a *app) bool {
+func (m *facts) ownerRuns(a *app) bool {
 	return a.rec.Phase != policy.PhaseStarting && !m.ownerLacksInstance(a) && !m.isStoppingOn(a, a.rec.Owner.Node) && !a.startedAgain()
 }
 
-func (m *Machine) ownerLacksInstance(a *app) bool {
+func (m *facts) ownerLacksInstance(a *app) bool {
 	if m.owns(a) {
 		return a.run == nil
 	}
-	return m.member(a.rec.Owner.Node).known && a.reportBy(a.rec.Owner.Node).Run == 0
+	return m.knownOf(a.rec.Owner.Node).known && a.reportBy(a.rec.Owner.Node).Run == 0
 }
 
 // runsUnderNewerRecord returns where heartbeats say that the app runs, if a newer regent wrote its record. The epoch is 0 for this node.
-func (m *Machine) runsUnderNewerRecord(a *app) (n node.Name, epoch policy.Epoch) {
+func (m *facts) runsUnderNewerRecord(a *app) (n node.Name, epoch policy.Epoch) {
 	if !a.newer {
 		return "", 0
 	}

@@ -56,7 +56,7 @@ func (m *Machine) decideRecheck(a *app) {
 }
 
 // awaitsRecheck reports whether this node has all copies of a round, and has not passed the app's check on them.
-func (m *Machine) awaitsRecheck(a *app) bool {
+func (m *facts) awaitsRecheck(a *app) bool {
 	round := a.recheck.heard
 	if round == a.recheck.passed || a.EligibleRetries == 0 {
 		return false

@@ -46,7 +46,7 @@ func (s *record) readable() bool { return s.value.Rev == s.rev }
 func (s *record) hasOpenWrite() bool { return s.req != nil || len(s.open) > 0 }
 
 // keys lists the keys of the records that this node uses.
-func (m *Machine) keys() []policy.Key {
+func (m *facts) keys() []policy.Key {
 	keys := []policy.Key{m.spec.key}
 	for _, a := range m.apps {
 		keys = append(keys, a.key, policy.PermitKey(a.App))

@@ -51,7 +51,7 @@ func (in Lent) apply(m *Machine) {
 }
 
 // lender returns the node that leads a rehearsal of the app, or "".
-func (m *Machine) lender(a *app) node.Name {
+func (m *facts) lender(a *app) node.Name {
 	if a.lent != nil {
 		return m.cfg.Self
 	}
@@ -64,7 +64,7 @@ func (m *Machine) lender(a *app) node.Name {
 }
 
 // goesToLender reports whether a free app must return to the leader of its rehearsal. Any other node may have only a copy of the data.
-func (m *Machine) goesToLender(a *app) bool {
+func (m *facts) goesToLender(a *app) bool {
 	n := m.lender(a)
 	return n != "" && m.candidate(a, n) && !m.failedOn(a, n)
 }
@@ -91,7 +91,7 @@ func (c *call) trialOf(a *app) trial {
 }
 
 // trialHere returns the trial of the app's group on this node, from the command on. It is empty if there is none.
-func (m *Machine) trialHere(a *app) (t trial) {
+func (m *facts) trialHere(a *app) (t trial) {
 	switch a = m.head(a); {
 	case a.claim != nil:
 		t = a.claim.trial
@@ -112,7 +112,7 @@ func (m *Machine) placeForRehearsal(a *app, c *claim) {
 }
 
 // endOnTrial turns the end of an instance on trial into a failed start.
-func (m *Machine) endOnTrial(a *app, e runEnd) runEnd {
+func (m *facts) endOnTrial(a *app, e runEnd) runEnd {
 	if !e.stopped() && !m.trialHere(a).home.Empty() {
 		e.kind, e.followUp, e.onTrial, e.reason = endStartFailed, tryNextNode, true, cmp.Or(e.reason, "it has ended by itself")
 	}
@@ -140,7 +140,7 @@ func (m *Machine) overrulingNode(a *app) node.Name {
 }
 
 // refuseByProblem keeps a takeover from stopping an app for a start that would fail. An app without an owner is tried all the same.
-func (m *Machine) refuseByProblem(a *app, c *call) *Refusal {
+func (m *facts) refuseByProblem(a *app, c *call) *Refusal {
 	problem := c.Problem
 	for _, r := range m.remarks {
 		if r.Kind == status.RemarkPortTaken && m.isAboutGroup(r, a) && !c.Trial && !c.Returns {

@@ -22,7 +22,7 @@ func (in Remarked) apply(m *Machine) {
 
 // earlierCopy returns a node that still stops a unit of the app's group, which ran before it became an app. Like a local copy,
 // that unit has no lease, and no other copy may start beside it. It outlives its node, too. So do stray containers.
-func (m *Machine) earlierCopy(a *app) node.Name {
+func (m *facts) earlierCopy(a *app) node.Name {
 	stops := func(r status.Remark) bool {
 		return (isAdopting(r) || r.Kind == status.RemarkStray) && m.isAboutGroup(r, a)
 	}
@@ -38,20 +38,20 @@ func (m *Machine) earlierCopy(a *app) node.Name {
 }
 
 // heldByRemark reports whether an earlier copy or a foreign mount forbids a claim.
-func (m *Machine) heldByRemark(a *app) bool {
+func (m *facts) heldByRemark(a *app) bool {
 	on, _ := m.foreignMount(a)
 	return on != "" || m.earlierCopy(a) != ""
 }
 
 // foreignMount returns a node on which somebody else has mounted a disk of the app's group, and its remark. The node
 // must be up: a mount ends with its machine, and a lost machine must not block the failover.
-func (m *Machine) foreignMount(a *app) (_ node.Name, text string) {
+func (m *facts) foreignMount(a *app) (_ node.Name, text string) {
 	return m.foreignMountOf(func(r status.Remark) bool { return m.isAboutGroup(r, a) })
 }
 
 // mountBar returns why the app must not mount its disks now, or "". A restart and a job's run mount them without a new claim.
 // The disks of other members don't count: they are mounted already, or their own start waits.
-func (m *Machine) mountBar(a *app) string {
+func (m *facts) mountBar(a *app) string {
 	if on, text := m.foreignMountOf(func(r status.Remark) bool { return r.App == a.App }); on != "" {
 		return fmt.Sprintf("on %s, %s", on, text)
 	}
@@ -59,11 +59,11 @@ func (m *Machine) mountBar(a *app) string {
 }
 
 // followsMountBar reports whether the owner may have to act, because a foreign mount has come or gone.
-func (m *Machine) followsMountBar(a *app) bool {
+func (m *facts) followsMountBar(a *app) bool {
 	return a.claim != nil && (a.run == nil || a.run.job.schedule.IsSet() && a.run.job.bar != m.mountBar(a))
 }
 
-func (m *Machine) foreignMountOf(fits func(status.Remark) bool) (_ node.Name, text string) {
+func (m *facts) foreignMountOf(fits func(status.Remark) bool) (_ node.Name, text string) {
 	isForeign := func(r status.Remark) bool { return r.Kind == status.RemarkForeignMount && fits(r) }
 	if i := slices.IndexFunc(m.remarks, isForeign); i >= 0 {
 		return m.cfg.Self, m.remarks[i].Text
@@ -77,7 +77,7 @@ func (m *Machine) foreignMountOf(fits func(status.Remark) bool) (_ node.Name, te
 	return "", ""
 }
 
-func (m *Machine) isAboutGroup(r status.Remark, a *app) bool {
+func (m *facts) isAboutGroup(r status.Remark, a *app) bool {
 	return r.App == a.App || slices.ContainsFunc(m.group(a), func(b *app) bool { return b.App == r.App })
 }
 

@@ -7,7 +7,8 @@ import "github.com/regent/regent/policy/machine/internal/lease"
 // consentToRest withholds the consent while this node needs to see renewals, or needs the panel to become calm.
 func (m *Machine) consentToRest() lease.Consent {
 	unclear := func(mb *member) bool { return !mb.readable() || !mb.isUp() && mb.liveSession() != nil }
-	return m.lease.Consent(m.now, m.mayWrite() && m.bucket.lost == "" && !m.anyMember(unclear))
+	awaitsCalm := m.now < m.wakeups.calmUntil
+	return m.lease.Consent(m.now, !awaitsCalm && m.mayWrite() && m.bucket.lost == "" && !m.anyMember(unclear))
 }
 
 func (m *Machine) surroundings() lease.Surroundings {

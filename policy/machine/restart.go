@@ -21,7 +21,7 @@ func (m *Machine) commandRestart(a *app) *Refusal {
 const provenAfter = time.Second
 
 // restartResult reports whether all new instances of the app's group are up, and have not ended at once.
-func (m *Machine) restartResult(a *app, c *call) (bool, *Refusal) {
+func (m *facts) restartResult(a *app, c *call) (bool, *Refusal) {
 	members := m.groupOrSelf(a)
 	for _, b := range members {
 		if crashed := b.crashes.Summary(); InstanceID(crashed.LastRun) > c.lastRun {

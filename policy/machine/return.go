@@ -18,7 +18,7 @@ func (a *app) staysUntilReturn() bool { return a.rec.Pinned || a.respecified() }
 
 // hasReturned reports whether node n has returned for an app that stays until then. After a changed specification,
 // a new session is enough. After a takeover command, the app must have been started or permitted on n.
-func (m *Machine) hasReturned(a *app, n node.Name) bool {
+func (m *facts) hasReturned(a *app, n node.Name) bool {
 	if n != m.cfg.Self {
 		return m.reportOf(a, n).Returned
 	}
@@ -26,7 +26,7 @@ func (m *Machine) hasReturned(a *app, n node.Name) bool {
 }
 
 // tellsReturn reports whether the heartbeats say that this node has returned. They say it only if it matters.
-func (m *Machine) tellsReturn(a *app) bool {
+func (m *facts) tellsReturn(a *app) bool {
 	return a.Spec != nil && a.rec != nil && a.staysUntilReturn() && a.listed(m.cfg.Self) && !a.rec.Owner.Empty() &&
 		a.Spec.Better(m.cfg.Self, a.rec.Owner.Node) && m.hasReturned(a, m.cfg.Self)
 }

@@ -121,9 +121,9 @@ const (
 )
 
 // anyRun reports whether any app process of this node may be alive.
-func (m *Machine) anyRun() bool { return len(m.runs) > 0 }
+func (m *facts) anyRun() bool { return m.allRuns > 0 }
 
-func (m *Machine) anyDistributedRuns() bool {
+func (m *facts) anyDistributedRuns() bool {
 	return m.distributedRuns > 0
 }
 
@@ -170,6 +170,7 @@ func (m *Machine) start(a *app, c *claim, phases []policy.Phase) {
 		a.run.job.awaits = m.whyRunsWait(a)
 	}
 	m.runs[a.run.id] = a
+	m.allRuns++
 	if c.session != "" {
 		m.distributedRuns++
 	}
@@ -211,7 +212,7 @@ func (m *Machine) supervise(a *app) {
 }
 
 // stopReason returns why this node should not run the app; empty: it should.
-func (m *Machine) stopReason(a *app) string {
+func (m *facts) stopReason(a *app) string {
 	switch rec, why := a.rec, m.urgentStopReason(a); {
 	case why != "":
 		return why
@@ -226,7 +227,7 @@ func (m *Machine) stopReason(a *app) string {
 }
 
 // urgentStopReason returns only the reasons that don't let the run of a job finish.
-func (m *Machine) urgentStopReason(a *app) string {
+func (m *facts) urgentStopReason(a *app) string {
 	rec := a.rec
 	switch {
 	case m.phase != PhaseUp:
@@ -336,6 +337,7 @@ func (m *Machine) runEnded(id InstanceID, e runEnd) {
 		return
 	}
 	delete(m.runs, id)
+	m.allRuns--
 	if a.run.session != "" {
 		m.distributedRuns--
 	}
@@ -372,7 +374,7 @@ func (m *Machine) runEnded(id InstanceID, e runEnd) {
 			e.afterThaw = r.hasJustThawed(m.now)
 			e.reruns = m.reruns(a, r, e)
 			m.decideRestart(a, c, &e)
-			m.doubtEnd(a, &e)
+			e.doubt = m.doubtAbout(a, e)
 			m.endGroup(a)
 		}
 	}

@@ -29,7 +29,7 @@ func (in SettingsCompared) apply(m *Machine) {
 }
 
 // differsOn reports whether node n has other settings for a member of the app's group. The owner never has.
-func (m *Machine) differsOn(a *app, n node.Name) bool {
+func (m *facts) differsOn(a *app, n node.Name) bool {
 	differs := func(b *app) bool {
 		if n == m.cfg.Self {
 			return b.differs
@@ -40,7 +40,7 @@ func (m *Machine) differsOn(a *app, n node.Name) bool {
 }
 
 // preferSameSettings leaves out the nodes with other settings, unless the app has failed on all the rest.
-func (m *Machine) preferSameSettings(a *app, all []node.Name) []node.Name {
+func (m *facts) preferSameSettings(a *app, all []node.Name) []node.Name {
 	differs := func(n node.Name) bool { return m.differsOn(a, n) }
 	isGood := func(n node.Name) bool { return !differs(n) && (!m.failedOn(a, n) || n == m.liveOwner(a)) }
 	if !slices.ContainsFunc(all, differs) || !slices.ContainsFunc(all, isGood) {
@@ -50,12 +50,12 @@ func (m *Machine) preferSameSettings(a *app, all []node.Name) []node.Name {
 }
 
 // withdrawsFailback reports whether this node has asked for the app by priority, and has found a difference since.
-func (m *Machine) withdrawsFailback(a *app) bool {
+func (m *facts) withdrawsFailback(a *app) bool {
 	return !a.rec.Next.Command && a.take != takeCommand && a.lent == nil && m.differsOn(a, m.cfg.Self)
 }
 
 // staysForSettings reports whether only other settings keep a better node from taking the app back.
-func (m *Machine) staysForSettings(a *app, owner node.Name) bool {
+func (m *facts) staysForSettings(a *app, owner node.Name) bool {
 	return a.Spec.Takeover == policy.Exclusive && slices.ContainsFunc(a.Spec.Nodes(), func(n node.Name) bool {
 		return a.Spec.Better(n, owner) && m.differsOn(a, n) && m.candidate(a, n)
 	})

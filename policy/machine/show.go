@@ -14,7 +14,8 @@ import (
 )
 
 // What does a node show? The files show*.go build the status from the facts that the decisions use.
-// No decision calls them, so a change of the display changes nothing else. tests/arch checks that.
+// They run on the type display, which can only ask questions. No decision calls them,
+// so a change of the display changes nothing else. tests/arch checks that.
 
 // Status is everything that a node reports. The caller may keep it, but must not change it.
 type Status struct {
@@ -57,17 +58,29 @@ func (s *Status) Document(cluster string, quorum status.Quorum, downVoters []nod
 
 // Status describes what this node knows now.
 func (m *Machine) Status() Status {
-	apps := make([]*app, len(m.apps))
-	for i, a := range m.apps {
-		apps[i] = a.clone()
-	}
-	return m.copyWith(apps).status(&statusCache{})
+	return m.displayOf(m.facts).status(&statusCache{})
 }
 
-func (m *Machine) status(cache *statusCache) Status {
+// display builds one status. It has no way to the Machine, so it can only ask questions.
+type display struct {
+	facts
+	told    Heartbeat     // see heartbeats
+	renewal time.Duration // see Status.Renewal
+	needed  map[*app]*app // see movingDependant; nil until its first use
+}
+
+// displayOf takes the machine's facts, or a snapshot of them.
+func (m *Machine) displayOf(f facts) *display {
+	wall := m.cfg.Wall()
+	f.cfg.Wall = func() policy.Time { return wall }
+	f.collector = nil
+	return &display{facts: f, told: m.heartbeat.told, renewal: m.throttle.took}
+}
+
+func (m *display) status(cache *statusCache) Status {
 	s := Status{
 		Node: m.cfg.Self, Phase: m.phase, DoubtsServer: m.lease.ViaOtherServer() || !m.bucket.ready || m.bucket.lost != "", Waiting: m.waitingFor(), Missing: m.missing(),
-		Session: m.lease.Holder(), Fence: m.lease.Deadline().At, Trusted: m.mayWrite(), Renewal: m.throttle.took,
+		Session: m.lease.Holder(), Fence: m.lease.Deadline().At, Trusted: m.mayWrite(), Renewal: m.renewal,
 		Stall: m.lease.Stall(m.now, m.bucket.seq, m.hindrances()), ProofsIgnored: m.proofsIgnored, SlowFailovers: m.slowFailovers,
 	}
 	if len(s.Waiting) > 0 {
@@ -86,14 +99,14 @@ func (m *Machine) status(cache *statusCache) Status {
 	for i := range s.Nodes {
 		s.Nodes[i].Remarks = append(s.Nodes[i].Remarks, m.otherDisks(s.Nodes[i].Name)...)
 		s.Nodes[i].Running = cache.running[s.Nodes[i].Name]
-		if o := orderAbout(m, policy.KeyDrain, s.Nodes[i].Name); o.Is(policy.OrderDrain) {
+		if o := orderAbout(&m.facts, policy.KeyDrain, s.Nodes[i].Name); o.Is(policy.OrderDrain) {
 			s.Nodes[i].Drained, s.Nodes[i].Drain = true, o
 		}
 	}
 	return s
 }
 
-func (m *Machine) selfStatus() status.Node {
+func (m *display) selfStatus() status.Node {
 	s := status.Node{
 		Name: m.cfg.Self, State: status.NodeUp, Hidden: m.cfg.Hidden,
 		Session: m.lease.Holder(), Since: policy.Time(m.cfg.Since), Version: m.cfg.Version,
@@ -101,7 +114,7 @@ func (m *Machine) selfStatus() status.Node {
 		Remarks: m.remarks.Shown(),
 	}
 	if rec := m.self.liveSession(); rec != nil && rec.Process == m.cfg.Process {
-		m.showLease(&s, rec, &m.heartbeat.told)
+		m.showLease(&s, rec, &m.told)
 	}
 	switch {
 	case m.phase == PhaseSyncing:
@@ -113,7 +126,7 @@ func (m *Machine) selfStatus() status.Node {
 }
 
 // showLease takes the time from the record, by which the other nodes go. The heartbeat only explains it.
-func (m *Machine) showLease(s *status.Node, rec *policy.SessionRecord, b *Heartbeat) {
+func (m *display) showLease(s *status.Node, rec *policy.SessionRecord, b *Heartbeat) {
 	s.LeaseMS, s.ShortLeaseMS, s.LeaseReason = rec.Lease().Milliseconds(), time.Duration(b.Short).Milliseconds(), b.WhyLong
 	if rec.Pair == 0 {
 		return
@@ -124,7 +137,7 @@ func (m *Machine) showLease(s *status.Node, rec *policy.SessionRecord, b *Heartb
 			holds = min(holds, max(rec.Pair, witness.Short))
 		}
 	}
-	consider(&m.heartbeat.told)
+	consider(&m.told)
 	for _, mb := range m.members {
 		consider(&mb.heartbeat)
 	}
@@ -136,7 +149,7 @@ func (m *Machine) showLease(s *status.Node, rec *policy.SessionRecord, b *Heartb
 // nodeStatus combines a node's heartbeats and its session record. It returns false if there is
 // neither. The session is that of the process heard last: if the record still has the session of an
 // earlier process, there is none.
-func (m *Machine) nodeStatus(mb *member) (status.Node, bool) {
+func (m *display) nodeStatus(mb *member) (status.Node, bool) {
 	s := status.Node{
 		Name: mb.name, State: status.NodeDown, Hidden: mb.heartbeat.Hidden,
 		Session: mb.heartbeat.Session, Since: mb.heartbeat.Since, Version: mb.heartbeat.Version, BadDisk: mb.isUp() && mb.heartbeat.BadDisk,
@@ -170,7 +183,7 @@ func (m *Machine) nodeStatus(mb *member) (status.Node, bool) {
 
 // downSince returns since when a node that is not up has been silent; 0: unknown. A node that has booted
 // later knows only what the session record says.
-func (m *Machine) downSince(mb *member) policy.Time {
+func (m *display) downSince(mb *member) policy.Time {
 	rec := mb.value.Node
 	switch {
 	case rec != nil && rec.State == policy.SessionClosed && (mb.process == "" || mb.process == rec.Process):
@@ -184,7 +197,7 @@ func (m *Machine) downSince(mb *member) policy.Time {
 }
 
 // fileProblems compares the files of all nodes that are up.
-func (m *Machine) fileProblems() []status.FileProblem {
+func (m *display) fileProblems() []status.FileProblem {
 	return status.CompareFiles(m.filesReports(), func(n node.Name, key string) bool {
 		if name, isApp := strings.CutPrefix(key, "apps."); isApp {
 			a := m.findApp(policy.App(name))
@@ -198,7 +211,7 @@ func (m *Machine) fileProblems() []status.FileProblem {
 }
 
 // pauses lists the pauses that are in force.
-func (m *Machine) pauses() (all []status.Pause) {
+func (m *display) pauses() (all []status.Pause) {
 	for _, r := range m.orders {
 		if r.last.Is(policy.OrderPause) && (r.key.Name == "" || m.findApp(policy.App(r.key.Name)) != nil) {
 			all = append(all, status.Pause{Order: r.last, HeldBack: r.held})

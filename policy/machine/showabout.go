@@ -9,7 +9,7 @@ import (
 
 // addAbout adds to the status of an app what it is, and where its standbys differ from its owner. Files may differ between
 // nodes, so the words of a node that runs the app go first.
-func (m *Machine) addAbout(a *app, s *status.App) {
+func (m *display) addAbout(a *app, s *status.App) {
 	for _, n := range slices.Concat(s.Hosts(), slices.Concat(s.Nodes...), s.StartedOn) {
 		s.What = cmp.Or(s.What, m.aboutOn(a, n).What)
 	}

@@ -15,13 +15,14 @@ import (
 // In which state does the status show an app?
 
 // describe returns the status of an app, without what addGroups adds. It returns nil if the status leaves the app out.
-func (m *Machine) describe(a *app, load weights) *status.App {
+func (m *display) describe(a *app, load weights) *status.App {
 	if a.dropped && !a.awaitsApply && !m.inUse(a) {
 		return nil
 	}
 	if a.dropped && a.run == nil && m.localCopy(a) != "" { // nodes that booted with new files run it as a local app
-		a = new(*a)
-		a.Spec = nil
+		local := *a
+		local.Spec = nil
+		a = &local
 	}
 	st := m.appStatus(a)
 	st.Cause, st.Candidates = m.explain(a, load)
@@ -57,7 +58,7 @@ func (m *Machine) describe(a *app, load weights) *status.App {
 	return &st
 }
 
-func (m *Machine) appStatus(a *app) status.App {
+func (m *display) appStatus(a *app) status.App {
 	s := status.App{
 		Name: a.App, State: status.AppStopped, Epoch: a.seen, StartType: policy.StartNormal,
 		Permitted: map[node.Name]bool{}, Error: a.fitness.WhyFailed(),
@@ -120,7 +121,7 @@ func (m *Machine) appStatus(a *app) status.App {
 }
 
 // appState derives the state from the record and the heartbeats. The state is never stored.
-func (m *Machine) appState(a *app, startedSomewhere bool) status.AppState {
+func (m *display) appState(a *app, startedSomewhere bool) status.AppState {
 	rec := a.rec
 	switch {
 	case rec == nil && startedSomewhere:
@@ -141,7 +142,7 @@ func (m *Machine) appState(a *app, startedSomewhere bool) status.AppState {
 	return status.AppFailingOver
 }
 
-func (m *Machine) ownedState(a *app) status.AppState {
+func (m *display) ownedState(a *app) status.AppState {
 	switch {
 	case m.ownerRuns(a):
 		return status.AppRunning
@@ -154,7 +155,7 @@ func (m *Machine) ownedState(a *app) status.AppState {
 }
 
 // failures lists every node on which the app failed, with the reason.
-func (m *Machine) failures(a *app) string {
+func (m *display) failures(a *app) string {
 	var out []string
 	for _, n := range m.nodesWhere(a, a.fitness.Failed(), func(ab AppHeartbeat) bool { return ab.Unable == status.StandingFailed }) {
 		out = append(out, fmt.Sprintf("%s: %s", n, cmp.Or(m.reportOf(a, n).Error, a.fitness.WhyFailed())))
@@ -163,7 +164,7 @@ func (m *Machine) failures(a *app) string {
 }
 
 // lackingLocalCopy returns the nodes that are up and should run a local app, but don't.
-func (m *Machine) lackingLocalCopy(a *app, runningOn []node.Name) []node.Name {
+func (m *display) lackingLocalCopy(a *app, runningOn []node.Name) []node.Name {
 	wanted := func(ab AppHeartbeat) bool { return ab.Started || ab.Crashes.Down && ab.Crashes.Last.Status != 0 }
 	here := wanted(AppHeartbeat{Started: a.started, Crashes: CrashReport{Last: a.crashes.Summary().Last, Down: a.crashes.Summary().Down}})
 	return slices.DeleteFunc(m.nodesWhere(a, here, wanted), func(n node.Name) bool {
@@ -173,7 +174,7 @@ func (m *Machine) lackingLocalCopy(a *app, runningOn []node.Name) []node.Name {
 
 // givenEpoch returns the epoch that the instance on node n got at its start, or 0 if that is unknown. The
 // app's record has a higher epoch if it was repaired while the instance ran.
-func (m *Machine) givenEpoch(a *app, n node.Name) policy.Epoch {
+func (m *display) givenEpoch(a *app, n node.Name) policy.Epoch {
 	if n == m.cfg.Self && a.run != nil {
 		return a.run.epoch
 	}
@@ -185,7 +186,7 @@ func (m *Machine) givenEpoch(a *app, n node.Name) policy.Epoch {
 
 // isWanted reports whether the app should run: it is started, and no operator has stopped it. An app that
 // has ended by itself is still wanted, unless it ended without an error.
-func (m *Machine) isWanted(a *app, s *status.App) bool {
+func (m *display) isWanted(a *app, s *status.App) bool {
 	o, failed := m.runOrder(a), s.LastExit != nil && s.LastExit.Status != 0 && s.Cause == status.CauseEnded
 	switch {
 	case o.Is(policy.OrderStop) || a.dropped:
@@ -203,7 +204,7 @@ func (m *Machine) isWanted(a *app, s *status.App) bool {
 
 // hasEndedByItself reports whether the app is stopped although no operator has stopped it. For a distributed
 // app the record says so, because a node forgets its crash reports when it restarts.
-func (m *Machine) hasEndedByItself(a *app, s *status.App) bool {
+func (m *display) hasEndedByItself(a *app, s *status.App) bool {
 	if s.State != status.AppStopped || m.isOrderedToStop(a) || s.StoppedBy != "" {
 		return false
 	}
@@ -211,7 +212,7 @@ func (m *Machine) hasEndedByItself(a *app, s *status.App) bool {
 }
 
 // mayFailOverHere reports whether this node may be about to start the app in place of another node.
-func (m *Machine) mayFailOverHere(a *app, s *status.App) bool {
+func (m *display) mayFailOverHere(a *app, s *status.App) bool {
 	if a.run != nil {
 		return a.failover.ordered != 0 // its program does not run yet
 	}

@@ -21,10 +21,8 @@ type shown struct {
 	cache        *statusCache // only the functions from StatusFunc use it
 }
 
-// StatusFunc copies the machine's state, and returns a function that builds the Status from the copy. Another
+// StatusFunc takes a snapshot of the facts, and returns a function that builds the Status from it. Another
 // goroutine may call that function while the machine keeps running. Call all such functions, one after the other.
-//
-// Records, specifications and heartbeats are not copied: the machine never changes them in place.
 func (m *Machine) StatusFunc() func() Status {
 	s := &m.shown
 	if s.apps == nil {
@@ -36,7 +34,7 @@ func (m *Machine) StatusFunc() func() Status {
 		i, _ := slices.BinarySearchFunc(m.apps, a, func(a, b *app) int { return cmp.Compare(a.App, b.App) })
 		a.unshown, s.apps[i] = false, a.clone()
 	}
-	frozen, cache, nodesChanged := m.copyWith(s.apps), s.cache, s.nodesChanged
+	frozen, cache, nodesChanged := m.displayOf(m.snapshot(s.apps)), s.cache, s.nodesChanged
 	s.stale, s.nodesChanged = nil, false
 	return func() Status {
 		if nodesChanged {
@@ -44,28 +42,6 @@ func (m *Machine) StatusFunc() func() Status {
 		}
 		return frozen.status(cache)
 	}
-}
-
-// copyWith returns a copy of the machine that is good only for a status.
-func (m *Machine) copyWith(apps []*app) *Machine {
-	p, wall := *m, m.cfg.Wall()
-	p.cfg.Wall = func() policy.Time { return wall }
-	p.self, p.members, p.orders, p.apps = new(*m.self), cloneEach(m.members), cloneEach(m.orders), apps
-	p.agenda.needed = nil       // it points to the machine's own apps
-	p.runs = maps.Clone(m.runs) // so does this, but a status only counts them
-	p.memberOf = make(map[node.Name]*member, len(p.members))
-	for _, mb := range p.members {
-		p.memberOf[mb.name], mb.said = mb, nil // the machine changes that list in place
-	}
-	return &p
-}
-
-func cloneEach[T any](list []*T) []*T {
-	values, clones := make([]T, len(list)), make([]*T, len(list))
-	for i := range list {
-		values[i], clones[i] = *list[i], &values[i]
-	}
-	return clones
 }
 
 // statusCache has the apps of the previous status. Its lists are replaced and never changed.
@@ -81,7 +57,7 @@ type statusCache struct {
 	running   map[node.Name][]policy.App
 }
 
-func (c *statusCache) update(m *Machine) {
+func (c *statusCache) update(m *display) {
 	if slices.Equal(c.from, m.apps) && !c.timed {
 		return
 	}
@@ -124,7 +100,7 @@ func dependsOnOtherApps(s *status.App) bool {
 }
 
 // reweigh describes the app again if one of its nodes has got or lost other apps.
-func (m *Machine) reweigh(a *app, old *status.App, load weights) *status.App {
+func (m *display) reweigh(a *app, old *status.App, load weights) *status.App {
 	if slices.ContainsFunc(old.Candidates, func(c status.Candidate) bool { return c.Weight != load[c.Node] }) {
 		return m.describe(a, load)
 	}

@@ -13,7 +13,7 @@ import (
 
 // explain says why an app runs where it does, and why each other node of its list does not run it.
 // It calls the same functions as the decisions. policy/explain/why.go puts the result into words.
-func (m *Machine) explain(a *app, load weights) (status.Cause, []status.Candidate) {
+func (m *display) explain(a *app, load weights) (status.Cause, []status.Candidate) {
 	if a.Spec == nil {
 		return status.CauseLocal, nil
 	}
@@ -33,7 +33,7 @@ func (m *Machine) explain(a *app, load weights) (status.Cause, []status.Candidat
 
 // cause returns the main reason for the app's current state. chosenNode is the node that should run the
 // app now.
-func (m *Machine) cause(a *app, chosenNode node.Name) status.Cause {
+func (m *facts) cause(a *app, chosenNode node.Name) status.Cause {
 	rec := a.rec
 	switch owner := m.liveOwner(a); {
 	case !m.bucket.ready || m.bucket.lost != "":
@@ -60,7 +60,7 @@ func (m *Machine) cause(a *app, chosenNode node.Name) status.Cause {
 		return status.CauseStopped
 	case owner != "":
 		return m.causeOwned(a, owner, chosenNode)
-	case m.live(rec.Owner) && m.member(rec.Owner.Node).newer:
+	case m.live(rec.Owner) && m.knownOf(rec.Owner.Node).newer:
 		return status.CauseNewer
 	case m.live(rec.Owner):
 		return status.CauseProof
@@ -69,7 +69,7 @@ func (m *Machine) cause(a *app, chosenNode node.Name) status.Cause {
 }
 
 // causeOwned returns the reason for the state of an app whose owner is up.
-func (m *Machine) causeOwned(a *app, owner, chosenNode node.Name) status.Cause {
+func (m *facts) causeOwned(a *app, owner, chosenNode node.Name) status.Cause {
 	rec := a.rec
 	better := chosenNode != "" && a.Spec.Better(chosenNode, owner)
 	stays := better && m.staysDespiteBetterNode(a)
@@ -110,7 +110,7 @@ func (m *Machine) causeOwned(a *app, owner, chosenNode node.Name) status.Cause {
 
 // othersAwaitStart reports whether a record that this node rejects for its epoch makes the other nodes wait for a start command.
 // After a loss of the bucket, a node without a memory may have written it. This node repairs it only when it gets that command.
-func (m *Machine) othersAwaitStart(a *app, chosenNode node.Name) bool {
+func (m *facts) othersAwaitStart(a *app, chosenNode node.Name) bool {
 	lacksCommand := func(n node.Name) bool {
 		return a.Spec.Better(n, chosenNode) && !m.reportOf(a, n).Started && m.isAble(a, n, status.StandingUnstarted)
 	}
@@ -119,14 +119,14 @@ func (m *Machine) othersAwaitStart(a *app, chosenNode node.Name) bool {
 }
 
 // hasEqual reports whether another node with the owner's priority could run the app.
-func (m *Machine) hasEqual(a *app, owner node.Name) bool {
+func (m *facts) hasEqual(a *app, owner node.Name) bool {
 	return slices.ContainsFunc(a.Spec.Nodes(), func(n node.Name) bool {
 		return n != owner && !a.Spec.Better(n, owner) && !a.Spec.Better(owner, n) && m.candidate(a, n)
 	})
 }
 
 // causeFree returns the reason for the state of an app that has no owner, or a dead one.
-func (m *Machine) causeFree(a *app, chosenNode node.Name) status.Cause {
+func (m *facts) causeFree(a *app, chosenNode node.Name) status.Cause {
 	rec := a.rec
 	awaited := func(n node.Name) bool {
 		return (chosenNode == "" || a.Spec.Better(n, chosenNode)) && m.mayStillBeStarted(a, n, cmp.Or(chosenNode, m.cfg.Self))
@@ -154,7 +154,7 @@ func (m *Machine) causeFree(a *app, chosenNode node.Name) status.Cause {
 
 // standing returns why node n does or does not run the app, and any error message. chosenNode is the node
 // that should run the app.
-func (m *Machine) standing(a *app, n, chosenNode node.Name, cause status.Cause, load weights) (status.Standing, string) {
+func (m *display) standing(a *app, n, chosenNode node.Name, cause status.Cause, load weights) (status.Standing, string) {
 	owner := m.liveOwner(a)
 	if n == owner {
 		return status.StandingRuns, ""

@@ -18,7 +18,7 @@ import (
 // What does each feature add to the status of an app? describe and the cache call these functions.
 
 // addCrashes adds the reports of all nodes to the status of an app, and detects the state "backoff".
-func (m *Machine) addCrashes(a *app, s *status.App) {
+func (m *display) addCrashes(a *app, s *status.App) {
 	var down, crashed bool
 	var next policy.Time
 	add := func(n node.Name, r CrashReport, failure string) {
@@ -57,7 +57,7 @@ func (m *Machine) addCrashes(a *app, s *status.App) {
 }
 
 // addBlocked marks an app as blocked if it looks about to start, but can't run until an operator acts.
-func (m *Machine) addBlocked(a *app, s *status.App) {
+func (m *display) addBlocked(a *app, s *status.App) {
 	broken := slices.IndexFunc(s.Candidates, func(c status.Candidate) bool {
 		return c.Standing == status.StandingDisk || c.Standing == status.StandingNoRecords
 	})
@@ -73,7 +73,7 @@ func (m *Machine) addBlocked(a *app, s *status.App) {
 }
 
 // showReadiness adds the results of checks to the status of an app.
-func (m *Machine) showReadiness(a *app, s *status.App) {
+func (m *display) showReadiness(a *app, s *status.App) {
 	if a.Spec != nil {
 		var unready bool
 		if unready, s.Condition = m.readinessOn(a, s.Node); unready && s.State == status.AppRunning {
@@ -98,7 +98,7 @@ func (m *Machine) showReadiness(a *app, s *status.App) {
 }
 
 // addAfter says in the status of an app that it waits for another one.
-func (m *Machine) addAfter(a *app, s *status.App) {
+func (m *display) addAfter(a *app, s *status.App) {
 	s.After = a.After
 	due := s.Cause == status.CauseClaiming || s.Cause == status.CauseReserved || a.Spec == nil && s.State == status.AppStopped && len(s.StartedOn) > 0
 	switch b := m.awaitedApp(a); {
@@ -114,9 +114,16 @@ func (m *Machine) addAfter(a *app, s *status.App) {
 	}
 }
 
+func (m *display) movingDependant(dependency *app) *app {
+	if m.needed == nil {
+		m.needed = m.movingDependants()
+	}
+	return m.needed[dependency]
+}
+
 // showUnclean shows a failed cleanup, even if the app runs elsewhere or is stopped. The app is blocked
 // if no other node can run it, or if an infinite failover timeout keeps it on the node of the failure.
-func (m *Machine) showUnclean(a *app, s *status.App) {
+func (m *display) showUnclean(a *app, s *status.App) {
 	var failures []string
 	var cause fault.Fault
 	needed, awaited := false, false
@@ -153,7 +160,7 @@ func (m *Machine) showUnclean(a *app, s *status.App) {
 
 // addSince corrects the time in the status of an app. The app's record does not change when its owner
 // dies, or when the owner restarts the app. A local app has no record.
-func (m *Machine) addSince(a *app, s *status.App) {
+func (m *display) addSince(a *app, s *status.App) {
 	switch {
 	case s.State == status.AppRunning && s.Local():
 		for _, n := range s.RunningOn {
@@ -174,7 +181,7 @@ func (m *Machine) addSince(a *app, s *status.App) {
 }
 
 // addOrders adds to the status of an app what operators have ordered.
-func (m *Machine) addOrders(a *app, s *status.App) {
+func (m *display) addOrders(a *app, s *status.App) {
 	if o := m.runOrder(a); !o.Is(policy.OrderUnstop) {
 		s.Order = o
 	}
@@ -195,7 +202,7 @@ func (m *Machine) addOrders(a *app, s *status.App) {
 }
 
 // addFrost shows a frozen app, and which pause an app survives. The record of a frozen app still says that it runs.
-func (m *Machine) addFrost(a *app, s *status.App) {
+func (m *display) addFrost(a *app, s *status.App) {
 	if a.Spec == nil || a.rec == nil || !m.live(a.rec.Owner) {
 		return
 	}
@@ -223,7 +230,7 @@ func (m *Machine) addFrost(a *app, s *status.App) {
 }
 
 // addGroups completes the status of followers from that of their heads. The list is sorted by name.
-func (m *Machine) addGroups(all []status.App) {
+func (m *display) addGroups(all []status.App) {
 	for i := range all {
 		s, a := &all[i], m.findApp(all[i].Name)
 		if m.joined(a) == nil {
@@ -270,7 +277,7 @@ func withCopiesOf(member *status.App, all []status.Candidate) []status.Candidate
 }
 
 // addData adds to the status of an app how far each standby is behind, and which machine has the data that it waits for.
-func (m *Machine) addData(a *app, s *status.App) {
+func (m *display) addData(a *app, s *status.App) {
 	for i := range s.Candidates {
 		c := &s.Candidates[i]
 		if lag, known := m.lagOn(a, c.Node); known && c.Node != s.Node {
@@ -295,7 +302,7 @@ func (m *Machine) addData(a *app, s *status.App) {
 	}
 }
 
-func (m *Machine) showAwaitedHolder(a *app, s *status.App) {
+func (m *display) showAwaitedHolder(a *app, s *status.App) {
 	h := m.awaitedHolding(a, m.bestIncomplete(a))
 	s.Cause, s.DataOn, s.FailoverAt = status.CauseAwaitsData, h.holder, 0
 	s.Error = cmp.Or(s.Error, fmt.Sprintf("waits for %s, which has its latest data", h.holder))
@@ -317,7 +324,7 @@ func (m *Machine) showAwaitedHolder(a *app, s *status.App) {
 }
 
 // lagOn returns the largest lag of the app's group on a node.
-func (m *Machine) lagOn(a *app, n node.Name) (lag time.Duration, known bool) {
+func (m *display) lagOn(a *app, n node.Name) (lag time.Duration, known bool) {
 	for _, b := range m.groupOrSelf(a) {
 		if r := m.dataOn(b, n); r.IsCopy {
 			lag, known = max(lag, time.Duration(r.Lag)), true

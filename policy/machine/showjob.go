@@ -10,7 +10,7 @@ import (
 )
 
 // showFollowing completes the status of a job from that of the app that it follows.
-func (m *Machine) showFollowing(a *app, s, head *status.App) {
+func (m *display) showFollowing(a *app, s, head *status.App) {
 	s.Follows, s.Next = head.Name, head.Next
 	if m.isStoppedAlone(a) {
 		return

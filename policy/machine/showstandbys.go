@@ -8,7 +8,7 @@ import (
 )
 
 // addStandbys adds to the status of an app when it last ran on each standby, and what the other nodes find when they connect to it.
-func (m *Machine) addStandbys(a *app, s *status.App) {
+func (m *display) addStandbys(a *app, s *status.App) {
 	add := func(n node.Name, about About, reach policy.Reach) {
 		s.Rehearsing = s.Rehearsing || about.Rehearses
 		if o := about.Outside; o != nil && o.Epoch == s.Epoch && n != s.Node && reach.Down+reach.Lost == 0 { // a node without its own link proves nothing
@@ -38,7 +38,7 @@ func (m *Machine) addStandbys(a *app, s *status.App) {
 }
 
 // diskOf returns the ID of a node's data directory, or "" if this node has not heard it.
-func (m *Machine) diskOf(n node.Name) policy.DiskID {
+func (m *display) diskOf(n node.Name) policy.DiskID {
 	if n == m.cfg.Self {
 		return m.cfg.Disk
 	} else if mb := m.memberOf[n]; mb != nil {

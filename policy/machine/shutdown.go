@@ -21,16 +21,17 @@ type doubt struct {
 	order int64   // the serial of the last order in the record, when the instance ended
 }
 
-// doubtEnd begins the wait, if the end of a command would stop the app or its node.
-func (m *Machine) doubtEnd(a *app, e *runEnd) {
+// doubtAbout returns the wait that begins if the end of a command would stop the app or its node. Otherwise it is zero.
+func (m *facts) doubtAbout(a *app, e runEnd) doubt {
 	const bySIGTERM = 128 + 15
 	kind, usual := e.cause.Kind, e.status == 0 || e.status == bySIGTERM
 	switch {
 	case kind != status.ExitStatus && kind != status.ExitSignal && kind != status.ExitBackground:
 	case e.stopped() || e.followUp != noRestart || e.duringStart && !usual: // an operator waits for the error of a start
-	case m.endStops(a, *e), a.endsNode(*e) && (usual || a.rec != nil && m.hasEndedAnotherNode(a.rec)):
-		e.doubt = doubt{m.now.Add(shutdownGap), m.carriedOut(m.head(a))}
+	case m.endStops(a, e), a.endsNode(e) && (usual || a.rec != nil && m.hasEndedAnotherNode(a.rec)):
+		return doubt{m.now.Add(shutdownGap), m.carriedOut(m.head(a))}
 	}
+	return doubt{}
 }
 
 func (a *app) hasDoubtfulEnd() bool {

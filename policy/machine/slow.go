@@ -64,7 +64,7 @@ func (m *Machine) timeFailover(a *app) {
 type span struct{ from, to Instant }
 
 // lastStall returns the last period in which the store did not answer this node.
-func (m *Machine) lastStall() span {
+func (m *facts) lastStall() span {
 	if r := m.self.req; r != nil && m.now.Sub(r.sent) > slack {
 		return span{r.sent, m.now}
 	}
@@ -73,7 +73,7 @@ func (m *Machine) lastStall() span {
 
 // proofDelay returns how long a late proof of death has held up the failover. The proof is due after one lease.
 // If somebody saw that the owner's processes were gone, it was due as soon as the store would take it.
-func (m *Machine) proofDelay(a *app, owner *member) time.Duration {
+func (m *facts) proofDelay(a *app, owner *member) time.Duration {
 	proved, timedOut, stall := owner.since, a.silence.since.Add(a.timeout()), m.lastStall()
 	due := a.silence.since.Add(m.lease.Longest())
 	if rec := owner.value.Node; rec != nil && rec.Death.Proof != policy.ProofLease && proved < stall.to.Add(slack) {

@@ -34,7 +34,7 @@ func (s *spec) inForce() bool {
 // needsNewerSpec reports whether this node can't run the app, because only a newer regent can read the
 // specification. The app may be in a group by now, or local. The node keeps only what it has: its claims
 // and its local apps.
-func (m *Machine) needsNewerSpec(a *app) bool {
+func (m *facts) needsNewerSpec(a *app) bool {
 	return m.spec.newer && (!m.spec.settled() || a.Spec != nil && !m.ownsByClaim(a))
 }
 
@@ -110,7 +110,7 @@ const digestHint = "to compare files, run: regent config check FILE...; to chang
 
 // exitsIfFilesDiffer reports whether the cluster or this node's files have Erlang's rules. Any other node stays up:
 // its supervisor would restart it again and again, and each boot could give the others a quorum for a moment.
-func (m *Machine) exitsIfFilesDiffer(files []policy.Spec) bool {
+func (m *facts) exitsIfFilesDiffer(files []policy.Spec) bool {
 	erlang := func(specs []policy.Spec) bool { return len(specs) > 0 && specs[0].Rules == policy.ErlangRules } // all apps have the same rules
 	rec := m.spec.stored()
 	return erlang(files) || rec != nil && erlang(rec.Specs)
@@ -136,7 +136,7 @@ func (m *Machine) decideDigest() {
 
 // ownSpecIsNewer reports whether this node uses a later specification than the stored one, and so must
 // replace it. That happens if the record was lost and then rewritten by a node that had missed a change.
-func (m *Machine) ownSpecIsNewer(rec *policy.SpecRecord) bool {
+func (m *facts) ownSpecIsNewer(rec *policy.SpecRecord) bool {
 	return rec != nil && !m.cfg.Hidden && m.spec.current.Supersedes(rec)
 }
 
@@ -165,7 +165,7 @@ func (mb *member) hasAdopted(rec *policy.SpecRecord) bool {
 
 // othersRememberSpec reports whether this node should let other nodes rewrite a lost specification. They
 // know what was applied or loaded, while this node has only its files.
-func (m *Machine) othersRememberSpec() bool {
+func (m *facts) othersRememberSpec() bool {
 	remembers := func(mb *member) bool { return mb.isUp() && !mb.heartbeat.Hidden && mb.heartbeat.Spec > 0 }
 	return m.spec.adopted == 0 && m.anyMember(remembers) && !m.passed(m.bucket.since.Add(2*m.lease.Quarantine()))
 }
@@ -195,7 +195,7 @@ func (m *Machine) repairSpec() {
 
 // liveNodeUses reports whether a node that is up uses the record (used), and whether a silent node with
 // a live session may use it (unheard).
-func (m *Machine) liveNodeUses(rec *policy.SpecRecord) (used, unheard bool) {
+func (m *facts) liveNodeUses(rec *policy.SpecRecord) (used, unheard bool) {
 	for _, mb := range m.members {
 		switch {
 		case mb.liveSession() == nil && !mb.newer:
@@ -210,7 +210,7 @@ func (m *Machine) liveNodeUses(rec *policy.SpecRecord) (used, unheard bool) {
 
 // knownFiles reports whether this node's files match an earlier specification of the cluster, or the
 // files with which a live node has joined.
-func (m *Machine) knownFiles() bool {
+func (m *facts) knownFiles() bool {
 	rec := m.spec.stored()
 	same := func(mb *member) bool { return mb.isUp() && mb.heartbeat.Files == m.spec.files }
 	return rec != nil && rec.Applied && (slices.Contains(rec.Before, m.spec.current.Digest) || m.anyMember(same))
@@ -218,7 +218,7 @@ func (m *Machine) knownFiles() bool {
 
 // filesDisagree reports whether this node has not joined yet, and its files differ from the applied
 // specification.
-func (m *Machine) filesDisagree() bool {
+func (m *facts) filesDisagree() bool {
 	rec := m.spec.stored()
 	return rec != nil && rec.Applied && rec.Digest != m.spec.current.Digest &&
 		!m.spec.joined && !m.cfg.Hidden

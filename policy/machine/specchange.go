@@ -45,7 +45,7 @@ func (m *Machine) refuseChange(c *call) *Refusal {
 	return nil
 }
 
-func (m *Machine) refuseInUse(a *app, what string) *Refusal {
+func (m *facts) refuseInUse(a *app, what string) *Refusal {
 	use := "is started"
 	if m.mayRunUnseen(a) && len(m.startedOn(a)) == 0 && a.run == nil {
 		use = "may still run, because its record is lost or damaged,"
@@ -68,7 +68,7 @@ func (m *Machine) refuseLoad(s *policy.Spec) *Refusal {
 }
 
 // inUse reports whether any node has the app started or runs it, as far as this node can tell.
-func (m *Machine) inUse(a *app) bool {
+func (m *facts) inUse(a *app) bool {
 	owned := func(rec *policy.AppRecord) bool { return rec != nil && m.live(rec.Owner) }
 	return len(m.startedOn(a)) > 0 || a.run != nil || owned(a.rec) || owned(a.implausible()) || m.mayRunUnseen(a)
 }

@@ -93,7 +93,7 @@ func (m *Machine) commandStart(a *app, c *call) *Refusal {
 
 // undefined refuses a start if the app, or a member of its group, has no command on this node. A node
 // outside the app's list needs no command, because it never runs the app.
-func (m *Machine) undefined(a *app) *Refusal {
+func (m *facts) undefined(a *app) *Refusal {
 	for _, b := range m.group(a) {
 		if !b.Defined {
 			a = b
@@ -107,7 +107,7 @@ func (m *Machine) undefined(a *app) *Refusal {
 
 // endedHere reports whether the app has ended on this node, and the record still names this node as
 // the owner.
-func (m *Machine) endedHere(a *app) bool {
+func (m *facts) endedHere(a *app) bool {
 	return a.run == nil && m.ownsByClaim(a) && a.claim.end != nil && a.claim.end.followUp != restartHere
 }
 
@@ -239,25 +239,25 @@ func (m *Machine) failedEverywhere(a *app, c *call) bool {
 }
 
 // awaitsDisk reports whether this node can't start the app because of its disk, and no other node can.
-func (m *Machine) awaitsDisk(a *app) bool {
+func (m *facts) awaitsDisk(a *app) bool {
 	return m.lacksDisk(a) && a.listed(m.cfg.Self) && !m.live(a.rec.Owner) && !m.anyCandidate(a)
 }
 
 // awaitsReturn reports whether the app waits until its dead owner comes back, or a pause ends. If this node
 // was the owner, it has come back only once it can run the app.
-func (m *Machine) awaitsReturn(a *app) bool {
+func (m *facts) awaitsReturn(a *app) bool {
 	if !m.knowsRecordOf(a) || a.isStopped() || m.live(a.rec.Owner) || m.localCopy(a) != "" || m.allFailed(a) {
 		return false
 	}
 	return m.isHeldForAbsentHome(a) || m.awaitsDeadOwner(a) && a.Spec.Timeout == policy.Infinite && (a.rec.Owner.Node != m.cfg.Self || !m.runnable(a))
 }
 
-func (m *Machine) isHeldForAbsentHome(a *app) bool {
+func (m *facts) isHeldForAbsentHome(a *app) bool {
 	return m.heldOn(a) != "" && !m.candidate(a, a.home())
 }
 
 // awaitsDeadOwner reports whether the failover timeout of an app without a live owner still runs.
-func (m *Machine) awaitsDeadOwner(a *app) bool {
+func (m *facts) awaitsDeadOwner(a *app) bool {
 	return !a.rec.Owner.Empty() && a.rec.First == policy.FirstNone && !m.timeoutOver(a)
 }
 
@@ -313,7 +313,7 @@ func (m *Machine) stopInto(a *app, rec *policy.AppRecord) {
 	rec.High = max(rec.High, m.heardEpoch(a)) // nodes treat an epoch below one they have seen as damage
 }
 
-func (m *Machine) stopResult(a *app, c *call) (bool, *Refusal) {
+func (m *facts) stopResult(a *app, c *call) (bool, *Refusal) {
 	if a.Spec == nil {
 		return a.run == nil, nil
 	}

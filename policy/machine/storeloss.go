@@ -89,7 +89,7 @@ func (m *Machine) KillDeadline() Instant {
 
 // cannotReadStore reports whether this node's copy of the records has been out of date for so long that the
 // others must not count on this node. The node may still renew its lease, through another server.
-func (m *Machine) cannotReadStore() bool {
+func (m *facts) cannotReadStore() bool {
 	return m.bucket.lost != "" && m.basisPassed(m.bucket.lostAt.Add(m.cfg.Lease.TTL))
 }
 
@@ -102,7 +102,9 @@ func (m *Machine) mayMissChanges() bool {
 	if m.lease.RenewAt() != renewAt {
 		m.markDirty()
 	}
-	m.bucket.watched = m.bucket.watched || behind
+	if behind {
+		m.collector.awaitChange()
+	}
 	return behind
 }
 
@@ -110,6 +112,7 @@ func (m *Machine) mayMissChanges() bool {
 // can't be renewed any more, so running distributed apps continue only until its deadline.
 func (m *Machine) newBucket(id policy.Identity) {
 	m.bucket = bucket{identity: id, floor: m.bucket.floor, since: m.now, notFirst: m.bucket.identity != "", lostAt: m.now}
+	m.wakeups.onChange = false
 	m.lease.BucketReplaced()
 	for _, k := range m.keys() {
 		if r := m.recordOf(k); r != nil {
@@ -162,15 +165,20 @@ func (m *Machine) decideTrust() {
 		}
 		m.markChanged()
 	}
+	if m.bucket.ready && !m.bucket.trusted {
+		for _, n := range m.cfg.FirstBoot {
+			m.member(n) // it may hold data, although a new bucket has no record of it: see fateOf
+		}
+	}
 }
 
-func (m *Machine) knowsBucket() bool {
+func (m *facts) knowsBucket() bool {
 	b, mem := &m.bucket, m.cfg.Memory
 	return !b.notFirst && b.identity.Same(mem.Identity) && b.seq >= mem.Seq
 }
 
 // vouched reports whether a live node already acts on this bucket.
-func (m *Machine) vouched() bool {
+func (m *facts) vouched() bool {
 	return m.anyMember(func(mb *member) bool {
 		return mb.isUp() && mb.heartbeat.Vouches && mb.heartbeat.Identity.Same(m.bucket.identity)
 	})
@@ -178,15 +186,15 @@ func (m *Machine) vouched() bool {
 
 // firstBoot reports whether the cluster is new. Either the operator says so, or all nodes of
 // Config.FirstBoot are up and none remembers a bucket.
-func (m *Machine) firstBoot() bool {
+func (m *facts) firstBoot() bool {
 	return !m.bucket.notFirst && (m.cfg.NewCluster || len(m.firstBootDoubts()) == 0)
 }
 
 // firstBootDoubts lists reasons why this may not be the cluster's first boot: a node remembers another
 // bucket, or has not answered yet. The texts are only for display.
-func (m *Machine) firstBootDoubts() (doubts []string) {
+func (m *facts) firstBootDoubts() (doubts []string) {
 	for _, n := range m.cfg.FirstBoot {
-		switch mb, self := m.member(n), n == m.cfg.Self; {
+		switch mb, self := m.knownOf(n), n == m.cfg.Self; {
 		case !self && (!mb.isUp() || !mb.known):
 			doubts = append(doubts, string(n)+" has not answered yet")
 		case self && m.disk.Remembers(), !self && mb.heartbeat.Memory:
@@ -198,7 +206,7 @@ func (m *Machine) firstBootDoubts() (doubts []string) {
 
 // quarantineOver reports whether all instances that the old bucket allowed have ended. A node that knows of no earlier
 // bucket knows of no witnesses either.
-func (m *Machine) quarantineOver() bool {
+func (m *facts) quarantineOver() bool {
 	if !m.bucket.notFirst && !m.disk.Remembers() && !m.anyMember(func(mb *member) bool { return mb.heartbeat.Memory }) {
 		return m.passed(m.bucket.since.Add(m.lease.Quarantine()))
 	}
@@ -206,6 +214,6 @@ func (m *Machine) quarantineOver() bool {
 }
 
 // mayWrite reports whether the bucket is trusted, and its identity is on disk.
-func (m *Machine) mayWrite() bool {
+func (m *facts) mayWrite() bool {
 	return m.bucket.trusted && !m.bucket.maybeSetBack && m.disk.Durable().Identity.Same(m.bucket.identity)
 }

@@ -82,7 +82,7 @@ func (h holding) wouldLose(n node.Name) string {
 }
 
 // strandedOn returns the first holding of the group that keeps it from node n for good. It is empty for most apps.
-func (m *Machine) strandedOn(a *app, n node.Name) holding {
+func (m *facts) strandedOn(a *app, n node.Name) holding {
 	for _, h := range m.lackedOn(a, n) {
 		if h.isStranded {
 			return h

@@ -40,7 +40,7 @@ func (a *app) stuckPID() int {
 }
 
 // stuckProcess returns a stuck process of the app on any node; 0: there is none.
-func (m *Machine) stuckProcess(a *app) (where node.Name, pid int) {
+func (m *facts) stuckProcess(a *app) (where node.Name, pid int) {
 	where, pid = m.cfg.Self, a.stuckPID()
 	for mb, ab := range m.reporters(a) {
 		if pid == 0 {

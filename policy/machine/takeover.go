@@ -239,7 +239,7 @@ func (m *Machine) decideAsked(a *app) {
 }
 
 // betterNodeWillAsk reports whether the chosen node is better than the app's owner, and nothing keeps it from taking over.
-func (m *Machine) betterNodeWillAsk(a *app, chosenNode node.Name) bool {
+func (m *facts) betterNodeWillAsk(a *app, chosenNode node.Name) bool {
 	owner := a.rec.Owner.Node
 	if chosenNode == "" || !a.Spec.Better(chosenNode, owner) || !a.listed(owner) || m.nextFailback(a).At != 0 {
 		return false
@@ -247,6 +247,6 @@ func (m *Machine) betterNodeWillAsk(a *app, chosenNode node.Name) bool {
 	return a.Spec.Takeover == policy.Exclusive && !m.staysDespiteBetterNode(a) && m.pauseOf(a) == nil
 }
 
-func (m *Machine) staysDespiteBetterNode(a *app) bool {
+func (m *facts) staysDespiteBetterNode(a *app) bool {
 	return a.staysUntilReturn() && len(m.failbackNodes(a)) == 0
 }

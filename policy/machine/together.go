@@ -22,8 +22,8 @@ import (
 //
 // Each member has its own claim, so no rule in this file is needed to prevent two copies.
 
-// findApp returns an app, or nil. Unlike appOf, it also works in the copy that StatusFunc makes.
-func (m *Machine) findApp(name policy.App) *app {
+// findApp returns an app, or nil. A question uses it in place of Machine.appOf.
+func (m *facts) findApp(name policy.App) *app {
 	if i, found := slices.BinarySearchFunc(m.apps, name, func(a *app, name policy.App) int { return cmp.Compare(a.App, name) }); found {
 		return m.apps[i]
 	}
@@ -31,7 +31,7 @@ func (m *Machine) findApp(name policy.App) *app {
 }
 
 // group returns the members of the app's group in start order, or nil.
-func (m *Machine) group(a *app) []*app {
+func (m *facts) group(a *app) []*app {
 	if service, _ := m.split(a); len(service) > 1 && slices.Contains(service, a) {
 		return service
 	}
@@ -39,7 +39,7 @@ func (m *Machine) group(a *app) []*app {
 }
 
 // joined returns all apps that "with" joins to the app, also the jobs, or nil. Their specifications must agree.
-func (m *Machine) joined(a *app) (members []*app) {
+func (m *facts) joined(a *app) (members []*app) {
 	if a.Spec == nil {
 		return nil
 	}
@@ -54,7 +54,7 @@ func (m *Machine) joined(a *app) (members []*app) {
 }
 
 // head returns the first app of the app's group. An app without a group is its own head.
-func (m *Machine) head(a *app) *app {
+func (m *facts) head(a *app) *app {
 	if group := m.group(a); group != nil {
 		return group[0]
 	}
@@ -62,10 +62,10 @@ func (m *Machine) head(a *app) *app {
 }
 
 // follows reports whether another app decides where this one runs.
-func (m *Machine) follows(a *app) bool { return m.placer(a) != a }
+func (m *facts) follows(a *app) bool { return m.placer(a) != a }
 
 // groupOrSelf returns the members of the app's group, or only the app if it has no group.
-func (m *Machine) groupOrSelf(a *app) []*app {
+func (m *facts) groupOrSelf(a *app) []*app {
 	if group := m.group(a); group != nil {
 		return group
 	}
@@ -73,14 +73,14 @@ func (m *Machine) groupOrSelf(a *app) []*app {
 }
 
 // later returns the members that start after the app.
-func (m *Machine) later(a *app) []*app {
+func (m *facts) later(a *app) []*app {
 	group := m.group(a)
 	return group[slices.Index(group, a)+1:]
 }
 
 // groupObstacle returns why this node can't run the app or a later member of its group. As in obstacle,
 // any other reason takes precedence over a failed start.
-func (m *Machine) groupObstacle(a *app) (status.Standing, string) {
+func (m *facts) groupObstacle(a *app) (status.Standing, string) {
 	why, text := m.obstacle(a)
 	var ofOthers strings.Builder
 	for _, b := range m.later(a) {
@@ -154,7 +154,7 @@ func (m *Machine) followHead(a *app) {
 
 // groupStopReason returns why this node should not run the app's group; empty: it should, or there is no
 // group. All members get the same answer, so none waits for another that does not stop. A job gets the answer for its service.
-func (m *Machine) groupStopReason(a *app) string {
+func (m *facts) groupStopReason(a *app) string {
 	group := m.reliesOn(a)
 	if group == nil {
 		return ""
@@ -180,7 +180,7 @@ func (m *Machine) groupStopReason(a *app) string {
 }
 
 // reliesOn returns the app's group, or the service of a job.
-func (m *Machine) reliesOn(a *app) []*app {
+func (m *facts) reliesOn(a *app) []*app {
 	if service := m.serviceOf(a); service != nil {
 		return service
 	}
@@ -189,13 +189,13 @@ func (m *Machine) reliesOn(a *app) []*app {
 
 // turnToStart reports whether the group lets a member start. This node must own all members, so that
 // none still runs elsewhere. The earlier ones must be up, and the later ones gone.
-func (m *Machine) turnToStart(a *app) bool {
+func (m *facts) turnToStart(a *app) bool {
 	ownsAll := !slices.ContainsFunc(m.group(a), func(b *app) bool { return !m.ownsByClaim(b) })
 	return ownsAll && m.missingMember(a) == nil && m.laterAreGone(a) && m.groupStopReason(a) == ""
 }
 
 // missingMember returns an earlier member of the app's group that does not work, or nil.
-func (m *Machine) missingMember(a *app) *app {
+func (m *facts) missingMember(a *app) *app {
 	if b := firstWhere(m.reliesOn(a), func(b *app) bool { return b == a || !b.run.works() }); b != a {
 		return b
 	}
@@ -228,19 +228,19 @@ func (a *app) whyMissing(to *app) string {
 }
 
 // turnToStop reports whether a member of a group may stop now. Members stop in reverse start order, after their jobs.
-func (m *Machine) turnToStop(a *app) bool { return m.laterAreGone(a) && !m.awaitsJobStops(a) }
+func (m *facts) turnToStop(a *app) bool { return m.laterAreGone(a) && !m.awaitsJobStops(a) }
 
-func (m *Machine) laterAreGone(a *app) bool {
+func (m *facts) laterAreGone(a *app) bool {
 	return !slices.ContainsFunc(m.later(a), func(b *app) bool { return b.run != nil })
 }
 
 // awaitsFollowers reports whether the app is a head whose followers don't all run yet.
-func (m *Machine) awaitsFollowers(a *app) bool {
+func (m *facts) awaitsFollowers(a *app) bool {
 	return !m.follows(a) && slices.ContainsFunc(m.later(a), func(b *app) bool { return !m.owns(b) || !m.isRunning(b) })
 }
 
 // holdsFollowers reports whether the app is a head, and this node has not released all its followers.
-func (m *Machine) holdsFollowers(a *app) bool {
+func (m *facts) holdsFollowers(a *app) bool {
 	return !m.follows(a) && slices.ContainsFunc(m.later(a), func(b *app) bool { return b.run != nil || m.owns(b) })
 }
 
@@ -256,7 +256,7 @@ func (m *Machine) endGroup(a *app) {
 
 // groupStopIsDue reports whether a member's end stops the group, and the head's record does not say so
 // yet. That write can't wait until all members have stopped: a start command in that time would be lost.
-func (m *Machine) groupStopIsDue(a *app) bool {
+func (m *facts) groupStopIsDue(a *app) bool {
 	ending := a.claim.state == claimFinished && (a.run != nil || m.holdsFollowers(a))
 	return ending && m.isRunning(a) && !a.isStopped() && !a.startedAgain() && m.endStops(a, *a.claim.end)
 }

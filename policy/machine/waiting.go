@@ -12,7 +12,7 @@ import (
 // What does this node wait for? Its heartbeats and its status say it in words.
 
 // waitingFor says what this node waits for. Each text continues the words "waits for".
-func (m *Machine) waitingFor() []string {
+func (m *facts) waitingFor() []string {
 	out := m.describeAbsent(m.missing())
 	switch b := &m.bucket; {
 	case m.phase != PhaseUp:
@@ -41,19 +41,19 @@ func (m *Machine) waitingFor() []string {
 }
 
 // missesStore reports whether the node waits for a store that it has lost. A node with a session can work without the mirror for a while.
-func (m *Machine) missesStore() bool {
+func (m *facts) missesStore() bool {
 	return m.bucket.lost != "" && (!m.bucket.ready || m.lease.Holder() == "" || m.cannotReadStore())
 }
 
 // waitFault returns the cause behind the last text of waitingFor.
-func (m *Machine) waitFault() fault.Fault {
+func (m *facts) waitFault() fault.Fault {
 	if m.phase == PhaseUp && (m.missesStore() || !m.bucket.ready) {
 		return fault.NoStore
 	}
 	return fault.Other
 }
 
-func (m *Machine) describeNewBucketWait() string {
+func (m *facts) describeNewBucketWait() string {
 	text := "a few seconds, in case an old instance of an app still runs: these records are new to this node"
 	if m.now > m.bucket.since.Add(m.lease.Quarantine()) && m.cfg.Lease.Grace > 0 {
 		text = fmt.Sprintf("more nodes, or at most %v, in case an old instance of an app still runs: these records are new to this node", m.cfg.Lease.Grace)

@@ -668,7 +668,7 @@ var packageTeeth = []tooth{
 		{inMachine + "throttle.go", "roomMin, roomMax = 2, 512", "roomMin, roomMax = 1 << 20, 1 << 20"},
 	}},
 	{name: "package machine: a status shares what changes", pkg: "policy/machine", by: "TestStatusFuncIgnoresLaterChanges", edits: []edit{
-		{inMachine + "showcache.go", "cloneEach(m.members)", "m.members"},
+		{inMachine + "facts.go", "cloneEach(m.members)", "m.members"},
 	}},
 	{name: "package machine: short pauses are forgotten", pkg: "policy/machine", by: "TestNodeKillsItsAppsWhenItsSessionEnds", edits: []edit{
 		{inParts + "lease/deadline.go", "\td := l.session.deadline\n", "\td := &l.session.deadline\n\tif d.Wall > now.Wall {\n\t\td.Wall = now.Wall + d.At.Sub(now.At).Milliseconds()\n\t}\n"},

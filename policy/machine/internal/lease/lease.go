@@ -37,9 +37,8 @@ type State struct {
 	askedAt    clock.Instant // when this node last sent a pulse
 	answeredAt clock.Instant // when this node last answered a pulse
 
-	stallEndedAt  clock.Instant
-	restlessUntil clock.Instant // see AwaitCalm
-	headStart     headStart
+	stallEndedAt clock.Instant
+	headStart    headStart
 }
 
 // session is this node's own session. It becomes valid when the store acknowledges its registration or a renewal.

@@ -82,17 +82,15 @@ func (l *State) EndRest(now clock.Instant) (skipped bool) {
 	return skipped
 }
 
-// AwaitCalm is called while this node waits for the end of all pulses. Nobody becomes calm while a node rests.
-func (l *State) AwaitCalm(from clock.Instant) {
-	l.restlessUntil = max(l.restlessUntil, from.Add(2*l.longest))
-}
+// CalmBy returns until when a node that waits for the end of all pulses must let nobody rest. Nobody becomes calm while a node rests.
+func (l *State) CalmBy(from clock.Instant) clock.Instant { return from.Add(2 * l.longest) }
 
 // Consent returns what this node's heartbeats say. well is false if it sees trouble outside the lease.
 func (l *State) Consent(now clock.Instant, well bool) Consent {
 	switch {
 	case l.session.stalledAt != 0 || l.mayLast(l.stallEndedAt, now):
 		return SawStall
-	case !well || now < l.restlessUntil:
+	case !well:
 		return MustRenew
 	}
 	return MayRest

@@ -180,7 +180,6 @@ const (
 	RefuseNoNode         RefusalKind = "unknown node"
 	RefuseNodeInUse      RefusalKind = "node in use"
 	RefuseShorter        RefusalKind = "another command lasts longer"
-	RefuseOlder          RefusalKind = "older node" // SHIM
 	RefuseNoVerb         RefusalKind = "unknown verb"
 	RefuseGivenUp        RefusalKind = "given up" // not written in time, or the caller has gone
 )

@@ -234,7 +234,6 @@ const (
 	fileCAS           = "kv/cas.go"
 	fileKVBucket      = "kv/bucket.go"
 	fileKVView        = "kv/watch.go"
-	fileDisk          = "internal/host/disk/disk.go"
 	fileServerOptions = "embedded/options.go"
 	fileStore         = "tests/sim/store.go"
 	fileWarden        = "tests/sim/warden.go"
@@ -468,7 +467,7 @@ var packageTeeth = []tooth{
 		{inMachine + "remark.go", "return (isAdopting(r) || r.Kind == status.RemarkStray) && ", "return false && "},
 	}},
 	{name: "package manager: the state file is not synced", pkg: "internal/host/disk", by: "TestFileIsSynced", edits: []edit{
-		{fileDisk, "err = file.Sync()", "err = nil"},
+		{"internal/host/disk/write.go", "return file.Sync()", "return nil"},
 	}},
 	{name: "a node uses the time for cleanups while its apps live", pkg: "policy/machine", by: "TestNodeGetsNoTimeForACleanupThatHasNotBegun", edits: []edit{
 		{inMachine + "frost.go", "runKilled, r.detached)", "runKilled, true)"},

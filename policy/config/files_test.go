@@ -74,7 +74,7 @@ func TestOrdinaryFilesAreReadOrTheCauseIsNamed(t *testing.T) {
 		{"[{a, [{b, [60, 120]}, {c, #{d => [[80]]}}]}].", "ok", "b: [60,120]\n    c: {\"d\":[[80]]}"},
 		{"[{regent, [{apps, [{a, [{args, [60, 120]}]}]}]}].", "warning", "the app gets this list as a string"},
 		{ledgerYAML + "apps: {ledger: {<<: [{dir: /a}, {dir: /b, user: u}]}}", "ok", "dir: /a\n    user: u"},
-		{app("restart: {max:7}"), "warning", "max: 7,"},
+		{app("restart: {max:7}"), "error", "f:2:30: YAML needs a space after this colon"},
 
 		// What can't work.
 		{ledgerYAML + `hosts: {alpha: "10.0.0.1:4222"}`, "error", "addresses or ports"},
@@ -134,9 +134,16 @@ func TestTheWayOfSavingAFileChangesNothing(t *testing.T) {
 			"blank lines": "\t\n" + src + strings.Repeat("\n", 100), "spaces at the end": strings.ReplaceAll(src, "}\n", "} \t\n"),
 		}
 		for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
-			for _, mark := range []string{"", "\ufeff"} {
-				variants[fmt.Sprintf("UTF-16 %v %q", order, mark)] = encode(order, utf16.Encode([]rune(mark+crlf)))
-				variants[fmt.Sprintf("UTF-32 %v %q", order, mark)] = encode(order, []rune(mark+src))
+			variants[fmt.Sprintf("UTF-16 %v", order)] = encode(order, utf16.Encode([]rune("\ufeff"+crlf)))
+			for name, refused := range map[string]string{
+				"UTF-16 without a mark": encode(order, utf16.Encode([]rune(crlf))),
+				"UTF-32":                encode(order, []rune("\ufeff"+src)),
+				"UTF-32 without a mark": encode(order, []rune(src)),
+				"Latin-1":               strings.Replace(src, "😀", "caf\xe9", 1),
+			} {
+				if kind, text := outcome(refused); kind != "error" || !strings.Contains(text, "save the file as UTF-8") {
+					t.Errorf("%.20q as %s, %v, gives %s: %s", src, name, order, kind, text)
+				}
 			}
 		}
 		want := mustLoad(t, files{"f": src}, "f")

@@ -68,9 +68,9 @@ func (l *loader) load(files []string, params []Param) {
 	l.finish()
 	report := l.warnf
 	if len(l.errors) > 0 {
-		report = l.errorf // invalid YAML may be the cause of the errors
+		report = l.errorf // a lookalike may be the cause of the errors
 	}
-	for _, r := range l.repairs {
+	for _, r := range l.lookalikes {
 		report(r.Position, "%s", r.Message)
 	}
 	if len(l.errors) > 0 && len(l.suspects) > 0 {
@@ -110,11 +110,11 @@ func ParseParam(section, key, term string) (Param, error) {
 
 type loader struct {
 	decoder
-	read     Reader
-	files    []string // in the order of reading
-	repairs  []tree.Error
-	includes int
-	size     int // bytes of all files
+	read       Reader
+	files      []string     // in the order of reading
+	lookalikes []tree.Error // the warnings of tree.ReadYAML
+	includes   int
+	size       int // bytes of all files
 }
 
 // find reads the first file that exists. It tries each name also with ".config".
@@ -142,9 +142,12 @@ func (n notFound) Unwrap() error { return fs.ErrNotExist }
 func (l *loader) file(name string, src []byte, parents []string) {
 	l.files, l.config.at.files = append(l.files, name), append(l.config.at.files, name)
 	l.size += len(src)
-	switch plain := tree.PlainText(src); {
+	plain := tree.PlainText(src)
+	switch err := tree.RefuseZeroBytes(name, plain); {
 	case l.size > SizeMax:
 		l.errorf(Position{File: name, Line: 1, Column: 1}, "the configuration is larger than %d MiB", SizeMax>>20)
+	case err != nil:
+		l.errorf(err.Position, "%s", err.Message)
 	case isErlang(name, plain):
 		l.config.at.erlangFiles = append(l.config.at.erlangFiles, name)
 		l.erlangFile(name, plain, parents)
@@ -167,7 +170,7 @@ func isErlang(name string, src []byte) bool {
 
 func (l *loader) yamlFile(name string, src []byte) {
 	v, warnings, err := tree.ReadYAML(name, src)
-	l.repairs = append(l.repairs, warnings...)
+	l.lookalikes = append(l.lookalikes, warnings...)
 	switch {
 	case err != nil:
 		l.errorf(err.Position, "%s", err.Message)

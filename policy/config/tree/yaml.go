@@ -19,7 +19,7 @@ func ParseYAML(file string, src []byte) (Value, *Error) {
 }
 
 // ReadYAML reads a file with one document, as YAML 1.2 with the core schema and merge keys. An empty
-// file is an empty mapping. The warnings are about invalid YAML whose meaning is clear.
+// file is an empty mapping. The warnings are about text that only looks like a space or a comment.
 func ReadYAML(file string, src []byte) (v Value, warnings []Error, err *Error) {
 	if v, warnings, err = readYAML(file, src); err != nil {
 		if cause := blameLookalike(file, src); cause != nil {
@@ -35,12 +35,11 @@ func readYAML(file string, src []byte) (v Value, warnings []Error, err *Error) {
 	defer func() { warnings = s.warnings }() // they may explain an error
 	for {
 		document, err := s.document()
-		if err != nil {
-			s.repairSyntax(err)
-		} else if !s.repairColon(document) {
+		if err == nil {
 			r := yamlReader{source: s, anchors: map[*yaml.Node]Value{}}
 			return r.value(document, 0), nil, nil
 		}
+		s.repairSyntax(err)
 	}
 }
 
@@ -119,6 +118,7 @@ var coreTags = map[Kind]string{Null: "!!null", Bool: "!!bool", Int: "!!int", Flo
 func (r *yamlReader) pairs(n *yaml.Node, depth int) (pairs []Pair) {
 	var merged []Pair
 	for entry := range slices.Chunk(n.Content, 2) {
+		r.source.checkColon(n, entry[0], entry[1])
 		key, value := r.value(entry[0], depth), r.value(entry[1], depth)
 		if !isPlain(entry[0]) || key.Text != "<<" {
 			checkKeyDepth(key.At, key, 0)

@@ -1,14 +1,11 @@
 package tree
 
-// This file rewrites text that the YAML library would refuse or misread. Some of it is valid YAML 1.2.
-// The rest is invalid, but has a clear meaning and is in files that version 0.1.0 has accepted.
+// This file rewrites valid YAML 1.2 that the library would refuse or misread, and explains the library's errors.
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf16"
@@ -32,6 +29,8 @@ var (
 	afterBareTag = regexp.MustCompile(`[-:] +! .*$`)
 	cronFields   = regexp.MustCompile(`(\*/\d+[ \t]+)+$`)
 	keyAndValue  = regexp.MustCompile(`^[^:\n]+:([^/]|$)`)
+	plainStart   = regexp.MustCompile(`^\?[^\s,\[\]{}]`)
+	blockEntry   = regexp.MustCompile(`^[ \t]*([-?:]|[^\s\[{#].*:)(\s|$)`)
 	openKey      = regexp.MustCompile(`(?m:^)[^#\n]*:\s*(#.*\n\s*)*$`) // the text ends before the value of a key
 )
 
@@ -44,12 +43,14 @@ type yamlSource struct {
 
 func newYAMLSource(file string, src []byte) *yamlSource {
 	s := &yamlSource{file: file}
-	text := strings.ToValidUTF8(string(PlainText(src)), "\uffff") // harmless in a comment, illegal in a value
-	text = strings.ReplaceAll(text, "\r", "\n")
+	text := strings.ReplaceAll(string(PlainText(src)), "\r", "\n")
 	marks := 0
-	for i, r := range text { // the library has no limit on its memory
+	for i, r := range text {
+		if r == utf8.RuneError && !strings.HasPrefix(text[i:], string(utf8.RuneError)) {
+			fail(Position{file, 1, 1}.after(text[:i]), "invalid UTF-8, as in Latin-1 or Windows-1252; save the file as UTF-8")
+		}
 		if strings.ContainsRune("\n,:[{&*!?", r) || strings.HasPrefix(text[i:], "- ") {
-			if marks++; marks > maxValues {
+			if marks++; marks > maxValues { // the library has no limit on its memory
 				fail(Position{file, 1, 1}.after(text[:i]), "more than %d keys, values and lines", maxValues)
 			}
 		}
@@ -78,7 +79,7 @@ func (s *yamlSource) scalarText(n *yaml.Node) string {
 		return r
 	}, n.Value)
 	if !isLegalText(text) {
-		fail(s.at(n), "illegal character, or invalid UTF-8; save the file as UTF-8")
+		fail(s.at(n), "illegal character; save the file as UTF-8")
 	}
 	return text
 }
@@ -97,13 +98,12 @@ func (s *yamlSource) cut(at Position) (before, after string) {
 	return s.text, ""
 }
 
-// replace makes a repair. The warning may be empty.
-func (s *yamlSource) replace(at Position, text, warning string) {
-	if s.text, s.reread = text, s.reread+len(text); s.reread > maxReread {
-		fail(at, "%s", cmp.Or(warning, "too much unusual syntax for a file of this size"))
-	}
-	if warning != "" {
-		s.warnings = append(s.warnings, Error{at, warning})
+// replace sets the text for the next attempt.
+func (s *yamlSource) replace(at Position, text string) {
+	s.text = text
+	s.reread += len(text)
+	if s.reread > maxReread {
+		fail(at, "too much unusual syntax for a file of this size")
 	}
 }
 
@@ -114,7 +114,7 @@ const (
 	bareTag         = `YAML takes a ! without quotes for a tag, and drops it; put the text in quotes, such as "!" or "! test -e FILE"`
 )
 
-// repairSyntax changes the text so that the library gets past this error, or fails with the error.
+// repairSyntax changes valid YAML so that the library gets past this error. Otherwise it fails with the cause.
 func (s *yamlSource) repairSyntax(err error) {
 	e, ok := errors.AsType[*yaml.LoadError](err)
 	if !ok {
@@ -125,13 +125,20 @@ func (s *yamlSource) repairSyntax(err error) {
 	outer, inner := s.cut(begin)
 	next, size := utf8.DecodeRuneInString(after)
 	says := func(part string) bool { return strings.Contains(e.ContextMsg+" "+e.Message, part) }
+	afterIndentation := strings.HasSuffix(before, " ") && strings.HasSuffix(strings.TrimRight(before, " "), "\n")
 	switch pair := surrogates.FindStringSubmatch(after); {
 	case says("Unicode character escape") && pair != nil: // as JSON writes a character above U+FFFF
 		high, _ := strconv.ParseUint(pair[1], 16, 16)
 		low, _ := strconv.ParseUint(pair[2], 16, 16)
-		s.replace(at, fmt.Sprintf("%sU%08X%s", before[:len(before)-1], utf16.DecodeRune(rune(high), rune(low)), after[len(pair[0]):]), "")
+		s.replace(at, fmt.Sprintf("%sU%08X%s", before[:len(before)-1], utf16.DecodeRune(rune(high), rune(low)), after[len(pair[0]):]))
 	case says("alphabetic or numeric") && next >= utf8.RuneSelf && size > 1: // in the name of an anchor
-		s.replace(at, fmt.Sprintf("%s_%x_%s", before, next, after[size:]), "")
+		s.replace(at, fmt.Sprintf("%s_%x_%s", before, next, after[size:]))
+	case next == '?' && strings.HasSuffix(before, ": ") && plainStart.MatchString(after): // {glob: ?x}
+		s.replace(at, before+s.mask("?")+after[1:])
+	case afterIndentation && next == '\t' && !blockEntry.MatchString(after) && says("block scalar"): // the text begins with a tab
+		s.replace(at, before+s.mask("\t")+after[1:])
+	case afterIndentation && next == '\t' && !blockEntry.MatchString(after): // the tab only separates a value
+		s.replace(at, before+after[1:])
 	case says("scanning an alias"):
 		begin.Column -= len(cronFields.FindString(outer)) // the library takes */5 for an alias, and fails only at the next *
 		fail(begin, starNeedsQuotes)
@@ -140,20 +147,20 @@ func (s *yamlSource) repairSyntax(err error) {
 	case says("unknown anchor") && strings.ContainsAny(e.Message, ".*"): // a pattern
 		fail(at, `a text that begins with '*' needs quotes, as in "*.log"`)
 	case says("comment without"):
-		s.replace(at, before+" "+after, "YAML needs a space before a comment")
+		fail(at, "YAML needs a space before a comment")
 	case says("flow mapping") && strings.HasSuffix(before, ":") && size > 0:
-		s.replace(at, before+" "+after, colonNoSpace)
+		fail(at, colonNoSpace)
 	case (next == ',' || next == '?') && (strings.HasSuffix(before, ": ") || strings.HasSuffix(before, "- ")),
 		says("cannot start any token") && strings.ContainsRune("%>|", next):
-		s.replace(at, before+s.mask(after[:1])+after[1:], needsQuotes)
+		fail(at, needsQuotes)
 	case says("simple key") && openKey.MatchString(outer):
-		s.replace(begin, outer+" "+inner, "this is read as the value of the key before it; YAML needs it indented")
-	case says("mapping values") && at.Column < maxYAMLDepth && strings.Count(before, "{") > strings.Count(before, "}"):
-		s.replace(at, before+strings.Repeat(" ", maxYAMLDepth)+after, "YAML needs a line within braces indented")
+		fail(begin, "expected a key with a colon and a space. If this is the value of the key before it, YAML needs it indented")
+	case says("mapping values") && strings.Count(before, "{") > strings.Count(before, "}"):
+		fail(at, "YAML needs a line within braces indented")
 	case says("simple key"):
 		fail(begin, "expected a key with a colon and a space")
-	case next == '\t' && strings.HasSuffix(before, " ") && strings.HasSuffix(strings.TrimRight(before, " "), "\n"):
-		s.replace(at, before+after[1:], "this tab does not count as indentation; YAML needs spaces")
+	case afterIndentation && next == '\t':
+		fail(at, "this tab does not count as indentation; YAML needs spaces")
 	case next == '\t':
 		fail(at, "the line is indented with a tab; YAML needs spaces")
 	case says(" tag"):
@@ -179,28 +186,20 @@ func (s *yamlSource) repairSyntax(err error) {
 	}
 }
 
-// repairColon looks for {max:3} and [host:]. To YAML these are a key without a value, which nobody means.
-// It reports whether it has changed the text.
-func (s *yamlSource) repairColon(n *yaml.Node) bool {
-	for i := 0; n.Kind == yaml.MappingNode && n.Style == yaml.FlowStyle && i < len(n.Content); i += 2 {
-		key, value := n.Content[i], n.Content[i+1]
-		unfinished := isOmitted(value) && keyAndValue.MatchString(key.Value) || strings.Contains(key.Value, `:"`)
-		bare := isOmitted(value) && s.at(key) == s.at(n) // a pair without braces
-		if !isPlain(key) || key.Anchor != "" || !unfinished && !bare {
-			continue
-		}
-		before, after := s.cut(s.at(key))
-		name, rest, _ := strings.Cut(after, ":")
-		switch {
-		case !bare:
-			s.replace(s.at(key).after(name), before+name+": "+rest, colonNoSpace)
-		case strings.IndexAny(after[min(len(key.Value)+1, len(after)):], ",]") == 0:
-			s.replace(s.at(key), before+name+s.mask(":")+rest, needsQuotes)
-		default:
-			s.replace(s.at(key), s.text, "") // only counts the time of cut
-			continue
-		}
-		return true
+// checkColon refuses {max:3} and [host:]. To YAML these are a key without a value, which nobody means.
+func (s *yamlSource) checkColon(mapping, key, value *yaml.Node) {
+	if mapping.Style != yaml.FlowStyle || !isPlain(key) || key.Anchor != "" {
+		return
 	}
-	return slices.ContainsFunc(n.Content, s.repairColon)
+	name, _, _ := strings.Cut(key.Value, ":")
+	switch {
+	case isOmitted(value) && s.at(key) == s.at(mapping): // a pair without braces
+		_, after := s.cut(s.at(key))
+		if strings.HasPrefix(after, key.Value+":,") || strings.HasPrefix(after, key.Value+":]") {
+			fail(s.at(key), needsQuotes)
+		}
+		s.replace(s.at(key), s.text) // only counts the time of cut
+	case isOmitted(value) && keyAndValue.MatchString(key.Value), strings.Contains(key.Value, `:"`):
+		fail(s.at(key).after(name), colonNoSpace)
+	}
 }

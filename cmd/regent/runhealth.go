@@ -2,7 +2,6 @@ package main
 
 import (
 	"encoding/json"
-	"errors"
 	"os"
 	"os/exec"
 	"regexp"
@@ -32,14 +31,10 @@ func parseHealth(text string) (policy.Check, error) {
 	case !strings.HasPrefix(text, "{"):
 		return wrong("expected an http, tcp or exec check")
 	}
-	file := "apps: {run: {command: [run], health: " + string(mapping) + "}}"
-	c, err := config.Load(func(string) ([]byte, error) { return []byte(file), nil }, "health.yaml")
-	if d, ok := errors.AsType[config.Diagnostic](err); ok {
-		return wrong(strings.ReplaceAll(d.Message, "apps.run.", ""))
-	} else if err != nil {
+	check, err := config.ParseHealth(mapping)
+	if err != nil {
 		return wrong(err.Error())
 	}
-	check := c.Apps[0].Checks.Health
 	if check.Notify || !check.IsSet() {
 		return wrong("expected an http, tcp or exec check; notify needs a node")
 	}

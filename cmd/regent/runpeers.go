@@ -11,7 +11,6 @@ import (
 	"os/signal"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -24,6 +23,7 @@ import (
 	"github.com/regent/regent/manager/singleton/foreground"
 	"github.com/regent/regent/manager/unstable"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/applying/program"
 	"github.com/regent/regent/policy/candidate"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
@@ -31,28 +31,19 @@ import (
 
 // "regent run --peers" runs a node without apps in its own process. That node is a voter.
 
-const (
-	peerPort       = 4222
-	peerPortOffset = 2000 // from a peer's port for clients to its port for the other voters
-
-	peersMax = 30 * time.Second // how long a peer waits for the others, at its start and at its end
-)
+const peersMax = 30 * time.Second // how long a peer waits for the others, at its start and at its end
 
 // peer is one entry of --peers.
 type peer struct {
-	host string
-	port int
+	program.Address
+	host string // an IPv6 address has no brackets
 }
 
 var notInLabel = regexp.MustCompile(`[^A-Za-z0-9_-]`)
 
 // node returns the name of the peer's node. All names are short, because a cluster can't mix short and long names.
 func (p peer) node() node.Name {
-	return node.Name(fmt.Sprintf("peer%d@%s", p.port, notInLabel.ReplaceAllString(p.host, "-")))
-}
-
-func (p peer) address(offset int) string {
-	return net.JoinHostPort(p.host, strconv.Itoa(p.port+offset))
+	return node.Name(fmt.Sprintf("peer%d@%s", p.Port, notInLabel.ReplaceAllString(p.host, "-")))
 }
 
 // isThisMachine reports whether the peer's address is on an interface. With ip_nonlocal_bind, a process can listen on any address.
@@ -71,19 +62,12 @@ func (p peer) isThisMachine() bool {
 }
 
 func parsePeers(list []string) (peers []peer, _ error) {
-	for _, text := range list {
-		p := peer{strings.Trim(text, "[] "), peerPort}
-		if host, port, err := net.SplitHostPort(strings.TrimSpace(text)); err == nil {
-			p.host = host
-			p.port, _ = strconv.Atoi(port)
-		}
-		if _, err := node.Parse("peer@" + p.host); err != nil || p.port <= 0 || p.port+peerPortOffset > 65535 {
-			return nil, usage("--peers", "%q is not HOST or HOST:PORT", text)
-		}
-		if slices.Contains(peers, p) {
-			return nil, usage("--peers", "%s is listed twice", text)
-		}
-		peers = append(peers, p)
+	addresses, err := program.ParseAddresses(list)
+	if err != nil {
+		return nil, usage("--peers", "%v", err)
+	}
+	for _, a := range addresses {
+		peers = append(peers, peer{a, strings.Trim(a.Host, "[]")})
 	}
 	if len(peers) != 3 && len(peers) != 5 {
 		return nil, usage("--peers", "expected three or five hosts, because a majority must survive the loss of one").withHint("use the same list on all machines")
@@ -96,10 +80,10 @@ func peersConfig(peers []peer) (*config.Config, error) {
 	hosts, addresses := map[string]string{}, map[node.Name]map[string]string{}
 	for _, p := range peers {
 		servers, hosts[p.node().Host()] = append(servers, p.node()), p.host
-		addresses[p.node()] = map[string]string{"client": p.address(0), "cluster": p.address(peerPortOffset)}
+		addresses[p.node()] = map[string]string{"client": p.ForClients(), "cluster": p.ForVoters()}
 	}
 	text, _ := json.Marshal(map[string]any{"servers": servers, "hosts": hosts, "addresses": addresses}) // JSON is YAML
-	return config.Load(func(string) ([]byte, error) { return text, nil }, "peers.yaml")
+	return unstable.ParseConfig(text)
 }
 
 func (p peer) hasData() bool {
@@ -133,7 +117,7 @@ func takeSeat(peers []peer) (own peer, lock net.Listener) {
 		if !p.isThisMachine() {
 			continue
 		}
-		if lock, err := net.Listen("unix", "@regent/peer/"+p.address(0)); err == nil {
+		if lock, err := net.Listen("unix", "@regent/peer/"+p.ForClients()); err == nil {
 			return p, lock
 		}
 	}
@@ -162,7 +146,7 @@ func (f *runFlags) joinPeers(ctx context.Context, fail context.CancelCauseFunc) 
 	own, lock := takeSeat(peers)
 	f.seated.Store(lock != nil)
 	for _, p := range peers {
-		if url := "nats://" + p.address(0); p == own {
+		if url := "nats://" + p.ForClients(); p == own {
 			f.server = url + "," + f.server
 		} else {
 			f.server += url + ","
@@ -188,7 +172,7 @@ func (f *runFlags) joinPeers(ctx context.Context, fail context.CancelCauseFunc) 
 func (f *runFlags) runAsPeer(ctx context.Context, voter *nodeFlags, own peer, fail context.CancelCauseFunc) manager.Exit {
 	voter.Name, voter.cookieFile = string(own.node()), f.cookie.absolutePath()
 	if net.ParseIP(own.host) == nil && own.host != "localhost" { // on Debian, the machine's own name means 127.0.1.1
-		voter.Listen, voter.ClusterListen = unstable.OnAllInterfaces(own.address(0)), unstable.OnAllInterfaces(own.address(peerPortOffset))
+		voter.Listen, voter.ClusterListen = unstable.OnAllInterfaces(own.ForClients()), unstable.OnAllInterfaces(own.ForVoters())
 	}
 	n, err := manager.New(voter.Options)
 	if err != nil {

@@ -3,6 +3,7 @@ package config
 // This file reads the keys "ready", "health" and "eligible" of an app.
 
 import (
+	"errors"
 	"regexp"
 	"slices"
 	"strings"
@@ -18,6 +19,22 @@ func defaultChecks() policy.Checks {
 		Health:   policy.Check{Interval: 5 * time.Second, Timeout: 3 * time.Second, Retries: 3},
 		Eligible: policy.Check{Interval: 5 * time.Second, Timeout: 3 * time.Second, Retries: 3},
 	}
+}
+
+// ParseHealth reads a value of the key "health" as YAML, with the same rules and defaults as in a file.
+// The error is the first mistake, without a position.
+func ParseHealth(yaml []byte) (policy.Check, error) {
+	check := defaultChecks().Health
+	v, err := tree.ParseYAML("health", yaml)
+	if err != nil {
+		return check, errors.New(err.Message)
+	}
+	d := newDecoder(anyZone)
+	appCheck(&check, true, retries(&check)).read(&d, v, "health")
+	if len(d.errors) > 0 {
+		return check, errors.New(d.errors[0].Message)
+	}
+	return check, nil
 }
 
 func retries(c *policy.Check) key {

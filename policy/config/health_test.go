@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"reflect"
 	"strings"
 	"testing"
 )
@@ -45,5 +46,24 @@ func TestCheckWithoutTrustKeepsItsText(t *testing.T) {
 	}
 	if got := c.OwnSettings()["apps.web.ready"]; got != `http: "https://localhost", interval: 200ms, timeout: 3s` {
 		t.Error(got)
+	}
+}
+
+func TestParseHealthHasTheRulesAndDefaultsOfAFile(t *testing.T) {
+	const text = `{tcp: ":80", interval: 1s}`
+	want := yamlConfig(t, "apps: {a: {command: [x], health: "+text+"}}").Apps[0].Checks.Health
+	if got, err := ParseHealth([]byte(text)); err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, %v; want %+v", got, err, want)
+	}
+	for text, want := range map[string]string{
+		`{tcp: ":1", retrys: 1}`: "unknown key retrys in health",
+		`{tcp: host}`:            "HOST:PORT",
+		`{http: "http:/x"}`:      "a URL like",
+		`{interval: 1s}`:         "health needs exactly one of",
+		`{tcp: ":1"`:             "never closed",
+	} {
+		if _, err := ParseHealth([]byte(text)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v, want %q", text, err, want)
+		}
 	}
 }

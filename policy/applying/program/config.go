@@ -59,11 +59,11 @@ func NewTiming(lease, grace time.Duration) (Timing, error) {
 func Config(peers Peers, timing Timing, functions []Function) []byte {
 	var hosts, addresses, apps []string
 	for _, p := range peers.All {
-		if entry := fmt.Sprintf("%q: %q", p.Node.Host(), p.host); p.Node.Host() != p.host && !slices.Contains(hosts, entry) {
+		if entry := fmt.Sprintf("%q: %q", p.Node.Host(), p.Host); p.Node.Host() != p.Host && !slices.Contains(hosts, entry) {
 			hosts = append(hosts, entry)
 		}
 		if p.needsAddress() {
-			addresses = append(addresses, fmt.Sprintf("%q: {client: %q, cluster: %q}", p.Node, p.address(0), p.address(routeOffset)))
+			addresses = append(addresses, fmt.Sprintf("%q: {client: %q, cluster: %q}", p.Node, p.ForClients(), p.ForVoters()))
 		}
 	}
 	for _, f := range functions {

@@ -12,18 +12,11 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-const (
-	defaultPort = 4222
-	routeOffset = 2000 // from the port for clients to the port for the other voters
-	portMax     = 65535 - routeOffset
-)
-
 // Peer is one copy of the program.
 type Peer struct {
-	Entry string // as the program has written it
-	Node  node.Name
-	host  string // an IPv6 address has brackets
-	port  int
+	Entry   string // as the program has written it
+	Node    node.Name
+	Address // in lower case
 }
 
 // Peers are all copies of the program.
@@ -32,32 +25,18 @@ type Peers struct {
 	All  []Peer // the best first
 }
 
-var (
-	hostName = regexp.MustCompile(`^[a-z0-9_][a-z0-9_.-]*$`)
-	ipv4     = regexp.MustCompile(`^[0-9.]+$`)
-	ipv6     = regexp.MustCompile(`^\[[0-9a-f]*:[0-9a-f]*:[0-9a-f:.]*\]$`)
-	withPort = regexp.MustCompile(`^(\[.*\]|[^:]*):([^:]*)$`)
-)
+var ipv4 = regexp.MustCompile(`^[0-9.]+$`)
 
 // ParsePeers checks the fields Self and Peers.
 func ParsePeers(self string, entries []string) (Peers, error) {
 	var p Peers
-	usedBy := map[string]string{}
-	for _, entry := range entries {
-		peer, err := parsePeer(entry)
-		if err != nil {
-			return p, fmt.Errorf("the entry %q of Peers: %w", entry, err)
-		}
-		if slices.ContainsFunc(p.All, peer.is) {
-			return p, fmt.Errorf("%q is twice in Peers. Peers on one machine need different ports, as in \"127.0.0.1:5001\"", entry)
-		}
-		for _, address := range []string{peer.address(0), peer.address(routeOffset)} {
-			if other, used := usedBy[address]; used {
-				return p, fmt.Errorf("the peers %q and %q both need %s, because each also uses its port plus %d. Choose another port", other, entry, address, routeOffset)
-			}
-			usedBy[address] = entry
-		}
-		p.All = append(p.All, peer)
+	addresses, err := ParseAddresses(entries)
+	if err != nil {
+		return p, fmt.Errorf("the field Peers: %w", err)
+	}
+	for i, a := range addresses {
+		a.Host = strings.ToLower(a.Host)
+		p.All = append(p.All, Peer{Entry: entries[i], Address: a})
 	}
 	switch len(p.All) {
 	case 0:
@@ -66,8 +45,8 @@ func ParsePeers(self string, entries []string) (Peers, error) {
 		return p, errors.New("two Peers are worse than one: if either goes down, the other has no majority, and all functions stop. Add a third peer")
 	}
 	p.name()
-	own, err := parsePeer(self)
-	i := slices.IndexFunc(p.All, own.is)
+	own, err := parseAddress(self)
+	i := slices.IndexFunc(addresses, own.is)
 	if err != nil || i < 0 {
 		return p, fmt.Errorf("the field Self is %q, but it must be one of the Peers %q", self, entries)
 	}
@@ -75,47 +54,23 @@ func ParsePeers(self string, entries []string) (Peers, error) {
 	return p, nil
 }
 
-func parsePeer(entry string) (Peer, error) {
-	p := Peer{Entry: entry, host: strings.ToLower(entry), port: defaultPort}
-	if parts := withPort.FindStringSubmatch(p.host); parts != nil {
-		port, err := strconv.Atoi(parts[2])
-		if err != nil || port < 1 || port > portMax {
-			return p, fmt.Errorf("expected HOST or HOST:PORT with a port from 1 to %d, because a peer also uses its port plus %d", portMax, routeOffset)
-		}
-		p.host, p.port = parts[1], port
-	} else if ipv6.MatchString("[" + p.host + "]") {
-		p.host = "[" + p.host + "]"
-	}
-	switch {
-	case p.host == "0.0.0.0", p.host == "[::]":
-		return p, errors.New("expected the address at which the other peers reach this one")
-	case !hostName.MatchString(p.host) && !ipv6.MatchString(p.host):
-		return p, errors.New(`expected a host name or an IP address, with or without a port, such as "a", "10.0.0.1:5001" or "[::1]:5001"`)
-	}
-	return p, nil
-}
-
-func (p Peer) is(other Peer) bool { return p.host == other.host && p.port == other.port }
-
-func (p Peer) address(offset int) string { return p.host + ":" + strconv.Itoa(p.port+offset) }
-
 // URL returns the address of the peer's NATS server.
-func (p Peer) URL() string { return "tls://" + p.address(0) }
+func (p Peer) URL() string { return "tls://" + p.ForClients() }
 
-func (p Peer) hasLongHost() bool { return strings.ContainsAny(p.host, ".:") }
+func (p Peer) hasLongHost() bool { return strings.ContainsAny(p.Host, ".:") }
 
 // needsAddress is false for a plain host name. Such a node listens on all interfaces, as the name may be that of a proxy.
 func (p Peer) needsAddress() bool {
-	return p.port != defaultPort || p.Node.Host() != p.host || ipv4.MatchString(p.host) || ipv6.MatchString(p.host)
+	return p.Port != defaultPort || p.Node.Host() != p.Host || ipv4.MatchString(p.Host) || ipv6.MatchString(p.Host)
 }
 
 // name gives each peer its node: regent@HOST, or regent-PORT@HOST. The names of a cluster must be all short or all long.
 func (p *Peers) name() {
 	anyShort := slices.ContainsFunc(p.All, func(peer Peer) bool { return !peer.hasLongHost() })
 	for i, peer := range p.All {
-		base, host := "regent", peer.host
-		if peer.port != defaultPort {
-			base += "-" + strconv.Itoa(peer.port)
+		base, host := "regent", peer.Host
+		if peer.Port != defaultPort {
+			base += "-" + strconv.Itoa(peer.Port)
 		}
 		if anyShort {
 			host = strings.NewReplacer(".", "_", ":", "_", "[", "", "]", "").Replace(host)

@@ -53,10 +53,10 @@ func TestEachFormOfPeersGivesAConfiguration(t *testing.T) {
 func TestBadPeersAreRefused(t *testing.T) {
 	for entries, want := range map[string]string{
 		"a,b":             "Add a third peer",
-		"a,b,A:4222":      "twice in Peers",
+		"a,b,A:4222":      "listed twice",
 		"a,a:6222,c":      "both need a:6222",
 		"a,b,":            "expected a host name",
-		"a, b,c":          "expected a host name",
+		"a,b b,c":         "expected a host name",
 		"a,b,:5001":       "expected a host name",
 		"a,b,n@c":         "expected a host name",
 		"a,b,http://c:80": "expected a host name",
@@ -68,5 +68,13 @@ func TestBadPeersAreRefused(t *testing.T) {
 		if _, err := ParsePeers("a", strings.Split(entries, ",")); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", entries, err, want)
 		}
+	}
+}
+
+// "regent run" names a node and its data directory after the host, so the case must stay.
+func TestAddressesKeepTheirCaseAndLoseTheirSpaces(t *testing.T) {
+	got, err := ParseAddresses([]string{"Web1", " b:5000 ", "FD00::1"})
+	if want := "[{Web1 4222} {b 5000} {[FD00::1] 4222}]"; err != nil || fmt.Sprint(got) != want {
+		t.Errorf("got %v, %v; want %s", got, err, want)
 	}
 }

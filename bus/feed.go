@@ -19,7 +19,7 @@ const (
 	helloSlow     = 1500 * time.Millisecond // after so long without an answer, the client also subscribes by itself
 	helloMax      = 15 * time.Second        // the answer has 1 KB for each node. A client that asked again sooner could fill a narrow link
 	digestSilence = time.Second             // a client asks its voter again after so long without a digest
-	askAgain      = 2 * time.Second         // while the voter sends no digests: it may be booting, or older
+	askAgain      = 2 * time.Second         // while the voter sends no digests: it may be booting
 )
 
 // feed brings a node the heartbeats of all nodes and the changes of the records. It uses the digests of the voter

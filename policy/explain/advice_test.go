@@ -4,22 +4,22 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/regent/regent/policy/appdata"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble/fault"
 )
 
 func TestAdviceOffersAcceptanceOnlyWhereItHelps(t *testing.T) {
 	for _, c := range []struct {
 		standing status.Standing
-		err      string
+		fault    fault.Fault
 		want     bool
 	}{
-		{status.StandingNoData, "/a is empty or missing. " + appdata.WrongDataWords + " a@h", true},
-		{status.StandingFailed, "/a is empty or missing. " + appdata.WrongDataWords + " a@h", true},
-		{status.StandingNoData, appdata.UnwritableWords + " /a: permission denied", false},
-		{status.StandingFailed, "exit status 1", false},
+		{status.StandingNoData, fault.WrongData, true},
+		{status.StandingFailed, fault.WrongData, true},
+		{status.StandingNoData, fault.Unwritable, false},
+		{status.StandingFailed, fault.Other, false},
 	} {
-		if got := candidateAdvice(status.Candidate{Standing: c.standing, Error: c.err}); got == "" || strings.Contains(got, "regent accept") != c.want {
+		if got := candidateAdvice(status.Candidate{Standing: c.standing, Fault: c.fault}); got == "" || strings.Contains(got, "regent accept") != c.want {
 			t.Errorf("%+v: got %q", c, got)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble/fault"
 )
 
 // healthy returns a cluster of three voters, with one app that runs on n1.
@@ -71,6 +72,7 @@ func TestCheck(t *testing.T) {
 		{"the quorum is lost", func(d *status.Document, a *status.App) {
 			d.Quorum.OK, d.Quorum.Up, a.State, a.Node = false, d.Quorum.Up[:1], status.AppFailingOver, ""
 			d.Waiting = []string{status.WaitsForStore + ": STREAM.INFO"}
+			d.WaitFault = fault.NoStore
 		}, AppDown, "no quorum: 1 of 3 voters is up, 2 are needed. Start n2@h or n3@h"},
 	} {
 		d := healthy()

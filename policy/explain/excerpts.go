@@ -67,7 +67,7 @@ func ExcerptsOfFailures(a *status.App) (wanted []WantedExcerpt) {
 		add(true, n, ofExit...)
 	}
 	for _, c := range a.Candidates {
-		add(c.Standing == status.StandingFailed && c.ErrorFault() != fault.Untried, c.Node, ofExit...)
+		add(c.Standing == status.StandingFailed && c.Fault != fault.Untried, c.Node, ofExit...)
 		add(c.Standing == status.StandingCleanup, c.Node, policy.ExcerptCleanup)
 		add(c.Standing == status.StandingIneligible, c.Node, policy.ExcerptEligible)
 		add(c.Rehearsal.Failed() && !c.Rehearsal.Closed, c.Node, ofAttempt...)

@@ -231,7 +231,7 @@ func mayClaim(c status.Candidate) bool { return isReady(c) || c.Retry }
 // After a crash loop, the app does start there.
 func lastStop(a *status.App, load map[node.Name]int, without []node.Name) node.Name {
 	starts := func(c status.Candidate) bool {
-		return (isReady(c) || c.Retry && (c.ErrorFault() == fault.CrashLoop || RepeatsRehearsal(c))) && (!c.Rehearsal.Failed() || c.Rehearsal.Closed)
+		return (isReady(c) || c.Retry && (c.Fault == fault.CrashLoop || RepeatsRehearsal(c))) && (!c.Rehearsal.Failed() || c.Rehearsal.Closed)
 	}
 	return cmp.Or(choose(a, load, without, starts), choose(a, load, without, mayClaim))
 }
@@ -275,7 +275,7 @@ func loadOf(d *status.Document) map[node.Name]int {
 	return load
 }
 
-// leaseOf returns the lease of a node. An older node does not report leases, so the default counts.
+// leaseOf returns the lease of a node. If that is unknown, the default counts.
 func leaseOf(d *status.Document, of node.Name) time.Duration {
 	if ms := d.FindNode(of).LeaseMS; ms > 0 {
 		return time.Duration(ms) * time.Millisecond

@@ -26,8 +26,6 @@ func PlanFor(d *status.Document, down ...node.Name) Plan {
 	case !p.QuorumOK:
 	case q.Mode == status.External:
 		p.Quorum = "the quorum would hold: it is on the external NATS"
-	case len(q.Voters) == 0:
-		p.Quorum = fmt.Sprintf("%s runs an older regent, which does not name the voters. The forecast assumes that the quorum would hold", d.Node)
 	default:
 		p.Quorum = fmt.Sprintf("the quorum would hold: %d of %d voters would be up", len(status.Except(q.Up, down)), len(q.Voters))
 	}

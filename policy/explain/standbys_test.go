@@ -11,6 +11,7 @@ import (
 	"github.com/regent/regent/policy/standby"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/policy/trouble"
+	"github.com/regent/regent/policy/trouble/fault"
 )
 
 // onThreeVoters has apps that run on a@h, with the given standby and a fit one after it.
@@ -37,7 +38,7 @@ func TestForecastNamesTheNodeWhereTheAppEndsUp(t *testing.T) {
 		says string
 	}{
 		"a missing user": {status.Candidate{Standing: status.StandingFailed, Retry: true, Error: "unknown user"}, "c@h", "b@h tries first"},
-		"a crash loop":   {status.Candidate{Standing: status.StandingFailed, Retry: true, Error: trouble.CrashLoop + "exit 1"}, "b@h", "may stay down"},
+		"a crash loop":   {status.Candidate{Standing: status.StandingFailed, Retry: true, Error: trouble.CrashLoop + "exit 1", Fault: fault.CrashLoop}, "b@h", "may stay down"},
 		"a failed start": {status.Candidate{Standing: status.StandingPriority, Rehearsal: &standby.Result{Failure: "exit 1"}}, "c@h", "b@h tries first"},
 		"a firewall":     {status.Candidate{Standing: status.StandingPriority, Rehearsal: &standby.Result{Failure: "no answer", Closed: true}}, "b@h", "has failed its rehearsal"},
 	} {

@@ -24,9 +24,6 @@ func survivalText(a *status.App) string {
 func freezeText(a *status.App) string {
 	s := a.Survival
 	text := fmt.Sprintf("it survives an outage of the network of up to %g s, because its node freezes it", s.Pause().Seconds())
-	if s.HeadStartMS <= 0 { // the owner has version 0.4.0
-		return text
-	}
 	if a.What != nil && a.What.Kind == standby.Unit {
 		text += ", and feeds its watchdog if it has WatchdogSec"
 	}

@@ -127,7 +127,7 @@ func (f *finder) waits() {
 	}
 	explained := !q.OK && len(q.Down()) > 0 || q.Stall != nil // the store's own error would add nothing
 	for i, what := range f.Waiting {
-		forStore := i == len(f.Waiting)-1 && fault.OfWait(f.WaitFault, what) == fault.NoStore
+		forStore := i == len(f.Waiting)-1 && f.WaitFault == fault.NoStore
 		if !explained || !forStore {
 			waitsFor(what)
 		}

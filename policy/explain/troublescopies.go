@@ -1,7 +1,6 @@
 package explain
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -112,7 +111,7 @@ func (f *finder) setAside(a *status.App, c status.Candidate) {
 	}
 	if c.Copy.AsideBytes > 0 {
 		t.Text += fmt.Sprintf(" (%s)", appdata.SizeWords(c.Copy.AsideBytes))
-	} else { // an older node can't answer that command
+	} else { // a node of 0.6.0 can't answer that command
 		t.Text += ", in " + c.Copy.Aside
 	}
 	if c.Copy.AsideCrowds {
@@ -138,10 +137,9 @@ func (f *finder) blurredCopies(a *status.App) {
 		f.add(trouble.Trouble{Kind: kind, App: a.Name, Text: fmt.Sprintf("%s: %s: %s", a.Name, text, cause), Advice: wayOut})
 	}
 	if c, ok := standbyWith(func(r appdata.CopyReport) bool { return r.Undecided && !r.Untried }); ok {
-		const oldStandby = "that node has version 0.5.0. Upgrade it"
 		db := c.Copy.Database
 		text := fmt.Sprintf("it can't fail over to %s, whose copy of the %s database (%s) is no instant", c.Node, db.Kind, db.Path)
-		add(trouble.DatabaseCopies, text, cmp.Or(c.Copy.Blur, oldStandby))
+		add(trouble.DatabaseCopies, text, c.Copy.Blur)
 	} else if c, ok := standbyWith(appdata.CopyReport.KeepsOldInstant); ok {
 		db := c.Copy.Database
 		text := fmt.Sprintf("%s keeps an old instant of the %s database (%s), and gets no new one", c.Node, db.Kind, db.Path)

@@ -104,7 +104,7 @@ func explainNode(d *status.Document, a *status.App, c status.Candidate) WhyNode 
 	if isPausedWithoutData(a) && c.Incomplete && isReady(c) { // its wait for the holder is over, but no command moves the app there unasked
 		text = standingWords[status.StandingIncomplete].text
 	}
-	if cmp.Or(c.ErrorFault(), a.ErrorFault()).IsUnmount() {
+	if cmp.Or(c.Fault, a.Fault).IsUnmount() {
 		text = strings.NewReplacer("the cleanup failed", "the unmount failed", "a failed cleanup", "a failed unmount").Replace(text)
 	}
 	if a.State == status.AppBackoff && c.Standing == status.StandingRuns {
@@ -128,7 +128,7 @@ func adviceFor(d *status.Document, a *status.App, c status.Candidate) string {
 	if Copier(d, a) == trouble.ByRegent {
 		advice = adviceWithCopies(a, c)
 	}
-	if c.Node == a.DataOn && c.Standing == status.StandingNoData && c.ErrorFault() != fault.NotDirectory { // a copy would overwrite the latest data
+	if c.Node == a.DataOn && c.Standing == status.StandingNoData && c.Fault != fault.NotDirectory { // a copy would overwrite the latest data
 		advice = "Bring that data back. To use what it has, run: regent accept {app} --on {node}"
 	}
 	return strings.NewReplacer("{app}", string(a.Name), "{node}", string(c.Node)).Replace(advice)
@@ -297,7 +297,7 @@ func ruleOf(a *status.App, d *status.Document) string {
 		return status.OneLine(orderRule(a, d))
 	case a.Cause == status.CauseNobody && len(drained) > 0:
 		return fmt.Sprintf("no node of the list can run %s now, and %s is drained. Run: regent undrain %[2]s", a.Name, drained[0])
-	case a.Cause == status.CauseNobody && a.ErrorFault() == fault.NoData:
+	case a.Cause == status.CauseNobody && a.Fault == fault.NoData:
 		return status.OneLine(string(a.Name) + " " + a.Error)
 	case a.Cause == status.CauseHandOver && a.Next == "":
 		words = "a better node can run {app}, and asks for it soon. Other apps may have to finish their moves first"
@@ -305,9 +305,9 @@ func ruleOf(a *status.App, d *status.Document) string {
 		words += ". Start its regent run again. If you no longer need it, run: regent forget {app}"
 	case a.Cause == status.CauseStuck:
 		words += ": " + status.OneLine(a.Error)
-	case a.Cause == status.CauseProof && (a.ErrorFault() == fault.LocalCopy || a.ErrorFault() == fault.ForeignMount), a.Cause == status.CauseAfter:
+	case a.Cause == status.CauseProof && (a.Fault == fault.LocalCopy || a.Fault == fault.ForeignMount), a.Cause == status.CauseAfter:
 		return status.OneLine(string(a.Name) + " " + a.Error)
-	case a.Cause == status.CauseCleanup && (a.ErrorFault().Blocks() || a.ErrorFault().IsUnmount()):
+	case a.Cause == status.CauseCleanup && (a.Fault.Blocks() || a.Fault.IsUnmount()):
 		return status.OneLine(a.Error)
 	case a.Follows != "" && a.Cause == status.CauseTogether && a.State == status.AppWaiting && a.Error != "":
 		return status.OneLine(fmt.Sprintf("the job follows %s, and can't run on its node: %s", a.Follows, a.Error))
@@ -382,18 +382,18 @@ func CandidateSentence(c status.Candidate) string { return string(c.Node) + ": "
 // candidateAdvice says what an operator can do about the standing, or returns "".
 func candidateAdvice(c status.Candidate) string {
 	switch {
-	case c.ErrorFault() == fault.NotDirectory:
+	case c.Fault == fault.NotDirectory:
 		return "Put the file into a directory of the app alone, and name that in data. Then run: regent apply"
-	case c.Standing == status.StandingNoData && c.ErrorFault() == fault.Unwritable:
+	case c.Standing == status.StandingNoData && c.Fault == fault.Unwritable:
 		return "Let the user of that node write to the directory"
-	case c.Standing == status.StandingFailed && c.ErrorFault() == fault.WrongData:
+	case c.Standing == status.StandingFailed && c.Fault == fault.WrongData:
 		return "Put the data there, then run: regent reset {app}. To use what it has, run: regent accept {app} --on {node}"
 	}
 	return standingWords[c.Standing].command
 }
 
 func candidateWords(c status.Candidate) string {
-	if c.ErrorFault() == fault.DataUnchecked || c.Standing == status.StandingFailed && c.ErrorFault() == fault.Untried {
+	if c.Fault == fault.DataUnchecked || c.Standing == status.StandingFailed && c.Fault == fault.Untried {
 		return c.Error
 	}
 	if c.Standing == status.StandingIncomplete && c.Error != "" {

@@ -224,6 +224,9 @@ func (m *Machine) CheckRest() error {
 		if now := m.steerer.steeringOf(m, a); !reflect.DeepEqual(now, a.steering) {
 			return fmt.Errorf("%w: the data of %s has missed a change: %s", ErrInvariant, a.App, difference(a.steering, now))
 		}
+		if now := m.settingsSteering(a); !now.Equal(a.toldSettings) {
+			return fmt.Errorf("%w: the settings of %s have missed a change: %s", ErrInvariant, a.App, difference(a.toldSettings, now))
+		}
 		if a.onAgenda && !m.staysQueued(a) {
 			continue
 		}

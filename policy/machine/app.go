@@ -10,6 +10,7 @@ import (
 	"github.com/regent/regent/policy/machine/internal/fitness"
 	"github.com/regent/regent/policy/machine/internal/sorted"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/standby"
 )
 
 // app is everything that this node knows about one app. Each part is declared in the file that
@@ -51,6 +52,7 @@ type app struct {
 	givenUp      node.Name        // see noteGivenUp
 	move         appdata.Move     // only in the head of a group
 	steering     appdata.Steering // as last sent
+	toldSettings standby.Steering // as last sent
 	about        About            // without What
 	local
 

@@ -12,7 +12,7 @@ func (m *facts) faultOn(a *app, n node.Name, why status.Standing, text string) f
 	case text == "":
 		return ""
 	case n != m.cfg.Self:
-		return fault.OfNode(m.reportOf(m.head(a), n).Fault, text)
+		return m.reportOf(m.head(a), n).Fault
 	}
 	for _, b := range m.groupOrSelf(a) {
 		if f := m.ownFault(b, why); f != "" {

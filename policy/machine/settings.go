@@ -5,11 +5,53 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/standby"
 )
 
 // What follows if an app's settings on a standby differ from the owner's? That standby stays able, because old settings are better
 // than an outage. But it comes after the other able nodes, and no failback leads to it. Each node judges only itself, so all
 // decide by the same flags. Complete data comes first: a node that waits for the holder is not able at all (holder.go).
+
+// SteerSettings tells the part that compares an app's settings about a change. A step has at most one for each app.
+type SteerSettings struct {
+	App policy.App
+	standby.Steering
+}
+
+func (SteerSettings) action() {}
+
+// settingsSteering is empty unless the app is a unit or a project, and this node is one of several in its list.
+func (m *Machine) settingsSteering(a *app) (s standby.Steering) {
+	hasSettings := a.What != nil && a.What.Kind.HasSettings()
+	if !hasSettings || a.Spec == nil || !a.listed(m.cfg.Self) || len(a.Spec.Nodes()) < 2 {
+		return s
+	}
+	s.Nodes = a.Spec.Nodes()
+	onTrial := false
+	for _, n := range s.Nodes {
+		s.Versions = append(s.Versions, m.versionOn(n))
+		onTrial = onTrial || m.aboutOn(a, n).Rehearses
+	}
+	if a.rec == nil || a.isStopped() || m.liveOwner(a) == "" || !m.ownerRuns(a) {
+		return s
+	}
+	s.Epoch = a.rec.Owner.Epoch
+	if !onTrial {
+		s.Owner = a.rec.Owner.Node
+	}
+	return s
+}
+
+// versionOn returns the version of regent that a node has named last.
+func (m *Machine) versionOn(n node.Name) string {
+	if n == m.cfg.Self {
+		return m.cfg.Version
+	}
+	if mb := m.memberOf[n]; mb != nil {
+		return mb.heartbeat.Version
+	}
+	return ""
+}
 
 // SettingsCompared says whether the app's settings on this node differ from the last known ones of its owner.
 // The verdict holds until the next one, also while the owner is lost.

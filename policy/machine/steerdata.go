@@ -15,7 +15,7 @@ type SteerData struct {
 
 func (SteerData) action() {}
 
-// dataSteerer sends SteerData. It decides nothing else, so it runs after the last round of a step.
+// dataSteerer sends SteerData and SteerSettings. It decides nothing else, so it runs after the last round of a step.
 type dataSteerer struct {
 	hadLease bool
 	stale    bool // a node has changed. That concerns the apps at rest too
@@ -36,6 +36,11 @@ func (d *dataSteerer) steer(m *Machine) {
 			a.steering = s
 			m.noteDecided(a)
 			m.do(SteerData{a.App, s})
+		}
+		if s := m.settingsSteering(a); !s.Equal(a.toldSettings) {
+			a.toldSettings = s
+			m.noteDecided(a)
+			m.do(SteerSettings{a.App, s})
 		}
 	}
 }

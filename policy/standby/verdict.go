@@ -4,10 +4,32 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 )
 
 // Should a failover prefer another standby to this node?
+
+// Steering is what the state machine knows for the verdict on an app's settings. It is empty if this node compares none.
+type Steering struct {
+	Nodes    []node.Name  // the app's list
+	Versions []string     // of regent, for each of Nodes; empty if unknown
+	Owner    node.Name    // empty while the app runs nowhere, or only on trial
+	Epoch    policy.Epoch // of the instance that runs, also on trial; otherwise 0
+}
+
+// Equal reports whether nothing has changed.
+func (s Steering) Equal(o Steering) bool {
+	return s.Owner == o.Owner && s.Epoch == o.Epoch && slices.Equal(s.Nodes, o.Nodes) && slices.Equal(s.Versions, o.Versions)
+}
+
+// VersionOf is a Versions.
+func (s Steering) VersionOf(n node.Name) string {
+	if i := slices.Index(s.Nodes, n); i >= 0 {
+		return s.Versions[i]
+	}
+	return ""
+}
 
 // Versions returns the version of regent that a node runs now, or "" if that is unknown.
 type Versions func(node.Name) string

@@ -76,9 +76,7 @@ type App struct {
 
 	Job *Job `json:"job,omitempty"` // set if the app has a schedule
 
-	LastStamped policy.Epoch `json:"-"`                 // the highest start in the stamps that the nodes have reported
-	FailedHere  bool         `json:"-"`                 // the app has data, and this node has given it up after a failure
-	DataOn      node.Name    `json:"data_on,omitempty"` // the node with the latest data, if another one has an incomplete copy
+	DataOn node.Name `json:"data_on,omitempty"` // the node with the latest data, if another one has an incomplete copy
 
 	Stranded []string `json:"stranded,omitempty"` // DataOn has state of the group in these directories, and nobody copies it
 
@@ -103,8 +101,6 @@ type App struct {
 
 // Local reports whether the app is not distributed: it runs on every node where it is started.
 func (a *App) Local() bool { return len(a.Nodes) == 0 && !a.Singleton }
-
-func (a *App) ErrorFault() fault.Fault { return fault.OfApp(a.Fault, a.Error) }
 
 // Rank returns the place of a node in the app's list, or -1. Nodes of equal priority share a place.
 func (a *App) Rank(n node.Name) int {

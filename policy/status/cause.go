@@ -141,7 +141,5 @@ type Candidate struct {
 	Command string `json:"command,omitempty"` // only while the candidates of a singleton have different commands; may be cut short
 }
 
-func (c Candidate) ErrorFault() fault.Fault { return fault.OfNode(c.Fault, c.Error) }
-
 // Reasserted is the detail of a claim that moves nothing: the owner has written a lost record again.
 const Reasserted = "asserted again"

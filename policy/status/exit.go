@@ -16,11 +16,11 @@ type Exit struct {
 	Time   policy.Time  `json:"time"`
 	Epoch  policy.Epoch `json:"epoch"`
 	RanMS  int64        `json:"ran_ms"`
-	Status int          `json:"status"`         // after a signal, 128 plus its number; -1: it failed without a status
-	Reason string       `json:"reason"`         // a sentence, without the app's output
-	Cause  ExitCause    `json:"cause,omitzero"` // older nodes send no cause
+	Status int          `json:"status"` // after a signal, 128 plus its number; -1: it failed without a status
+	Reason string       `json:"reason"` // a sentence, without the app's output
+	Cause  ExitCause    `json:"cause,omitzero"`
 
-	FailedStart bool `json:"failed_start,omitempty"` // the instance has never run; older nodes don't tell
+	FailedStart bool `json:"failed_start,omitempty"` // the instance has never run
 }
 
 // ExitCause says why an instance has ended. The flags can occur together with several kinds.
@@ -68,7 +68,7 @@ func (e *Exit) PublicReason() string {
 	add(c.Kind == ExitError, ended+" with an error")
 	add(c.Kind == ExitSignal, fmt.Sprintf("%s by signal %d", ended, e.Status-128))
 	add(c.Kind == ExitBackground, ended+" with status 0: it went to the background")
-	// An older node sends only the status. A command that ran out of memory has -1 instead of 0.
+	// An old record has only the status. A command that ran out of memory has -1 instead of 0.
 	add(c.Kind == ExitStatus || c.Kind == "" && e.Status >= 0, fmt.Sprintf("%s with status %d", ended, max(e.Status, 0)))
 	add(c.OutOfMemory, "out of memory")
 	return cmp.Or(strings.Join(phrases, ": "), "failed")

@@ -26,7 +26,7 @@ type Quorum struct {
 	Mode    Mode   `json:"mode"`
 
 	// Voters names all voters, and Up those that this node reaches now. Both are sorted. They are empty
-	// on an external NATS, and in the status of an older node.
+	// on an external NATS.
 	Voters []node.Name `json:"voters,omitempty"`
 	Up     []node.Name `json:"up,omitempty"`
 

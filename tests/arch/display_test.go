@@ -11,19 +11,19 @@ import (
 )
 
 // TestTheStatusSteersNoData checks that the code that copies or stamps learns of the cluster only through machine.SteerData.
+// The same holds for the verdict on settings, and machine.SteerSettings.
 func TestTheStatusSteersNoData(t *testing.T) {
 	const storage, filler = "manager/internal/storage/", "policy/machine/showdetails.go"
 	handlers := []string{
 		storage, "policy/appdata/", "manager/data.go", "manager/internal/app/apps/data.go",
 		"manager/internal/app/workload/data.go", "manager/internal/app/workload/copies.go",
+		"manager/internal/app/standbys/settings.go", "policy/standby/verdict.go",
 		"tests/sim/copier.go", "tests/sim/copies.go", "tests/machinetest/copier_test.go",
 	}
-	waysToTheStatus := []string{"Status", "Statuses", "StatusFunc", "AwaitStatus", "View", "reporter"}
-	// These released fields repeat the action. Besides the views, only commands may wait for a round.
+	waysToTheStatus := []string{"Status", "Statuses", "StatusFunc", "AwaitStatus", "View", "view", "reporter"}
+	// This field repeats the action. Besides the views, only commands may wait for a round.
 	users := map[string][]string{
-		"FailedHere":  {filler},
-		"LastStamped": {filler},
-		"CopyRound":   {filler, "policy/status/", "policy/explain/", "cmd/regent/", "manager/remote/", "manager/internal/app/standbys/rehearse.go"},
+		"CopyRound": {filler, "policy/status/", "policy/explain/", "cmd/regent/", "manager/remote/", "manager/internal/app/standbys/rehearse.go"},
 	}
 	r := loaded(t)
 	for _, place := range handlers {

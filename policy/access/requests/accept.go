@@ -6,7 +6,6 @@ import (
 
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
-	"github.com/regent/regent/policy/trouble/fault"
 )
 
 // WhyNotAccept says why the data of a node can't be accepted now, or returns "". A job may have an owner whose runs are refused.
@@ -29,5 +28,5 @@ func WhyNotAccept(a *status.App, n node.Name) string {
 // isBlocked reports whether a failed cleanup or unmount keeps the app from all nodes. The cause alone does not say so: an app
 // also has it if the failure bars only one node, and no other is able.
 func isBlocked(a *status.App) bool {
-	return a.Cause == status.CauseCleanup && fault.OfApp(a.Fault, a.Error).Blocks()
+	return a.Cause == status.CauseCleanup && a.Fault.Blocks()
 }

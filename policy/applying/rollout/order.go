@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/applying"
 )
 
 // ties are the apps that matter to the step of one app, before and after the change.
@@ -30,7 +31,7 @@ func (p *planner) findTies() {
 func (p *planner) tiesOf(app policy.App) ties {
 	t := ties{changes: []policy.App{app}}
 	for _, specs := range [][]policy.Spec{p.old, p.wanted} {
-		if service := p.service(specs, app); slices.Contains(service, app) {
+		if service := applying.Service(specs, app); slices.Contains(service, app) {
 			t.changes = append(t.changes, service...)
 		} else {
 			t.needs = append(t.needs, service...)

@@ -150,18 +150,10 @@ func (p *planner) status(app policy.App) *status.App {
 
 // group returns the apps that the files keep together with an app, including itself.
 func (p *planner) group(app policy.App) []policy.App {
-	if service := p.service(p.wanted, app); slices.Contains(service, app) {
+	if service := applying.Service(p.wanted, app); slices.Contains(service, app) {
 		return service
 	}
 	return []policy.App{app}
-}
-
-// service returns the group that an app belongs to, or that a job follows. Beside a node of version 0.3.0, jobs are members.
-func (p *planner) service(specs []policy.Spec, app policy.App) []policy.App {
-	if s := policy.FindSpec(specs, app); s != nil && len(s.Together) > 0 && p.where(func(n Node) bool { return !n.JobsFollow }) != nil {
-		return s.Together
-	}
-	return applying.Service(specs, app)
 }
 
 // isFor reports whether the files mean an app for a node.

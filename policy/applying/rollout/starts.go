@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/applying"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
@@ -114,7 +115,7 @@ func (p *planner) obstacle(app policy.App) string {
 		return fmt.Sprintf("%s could start on a machine without its data. Put %s alone at the head of its list; you can change that afterwards", app, serving[0])
 	}
 	needs := collect(p.nodes, func(n Node) []policy.App { return n.After[app] })
-	if service := p.service(p.wanted, app); !slices.Contains(service, app) {
+	if service := applying.Service(p.wanted, app); !slices.Contains(service, app) {
 		needs = append(needs, service[0])
 	}
 	for _, needed := range needs {
@@ -163,7 +164,7 @@ func (p *planner) best(app policy.App) []node.Name {
 }
 
 func (p *planner) describeStart(group []policy.App) {
-	if head := p.service(p.wanted, group[0])[0]; head != group[0] {
+	if head := applying.Service(p.wanted, group[0])[0]; head != group[0] {
 		p.effect("start %s on the node of %s", group[0], head)
 		return
 	}

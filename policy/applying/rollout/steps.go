@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/applying"
 	"github.com/regent/regent/policy/applying/missed"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/explain"
@@ -73,7 +74,7 @@ func (p *planner) whyStop(a *status.App) string {
 		p.refuse(stopFirst, "%s runs as a local app, and the files make it distributed", a.Name)
 	case dropped, old != nil && wanted == nil:
 		return "the files no longer have it"
-	case old != nil && !slices.Equal(p.service(p.old, a.Name), p.service(p.wanted, a.Name)):
+	case old != nil && !slices.Equal(applying.Service(p.old, a.Name), applying.Service(p.wanted, a.Name)):
 		return "its group changes"
 	case old != nil && old.Schedule.IsSet() != wanted.Schedule.IsSet():
 		return "it gets or loses a schedule"
@@ -131,7 +132,7 @@ func (p *planner) planReloads() {
 func (p *planner) planMoves() {
 	for _, s := range p.wanted {
 		a := p.status(s.App)
-		if a.Node == "" || !a.ShouldRun() || p.service(p.wanted, s.App)[0] != s.App || slices.Contains(p.interrupted, s.App) {
+		if a.Node == "" || !a.ShouldRun() || applying.Service(p.wanted, s.App)[0] != s.App || slices.Contains(p.interrupted, s.App) {
 			continue
 		}
 		to := cmp.Or(slices.DeleteFunc(p.hosts(s.App), func(n node.Name) bool { return !standsBy(a, n) })...)

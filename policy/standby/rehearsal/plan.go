@@ -134,7 +134,7 @@ func WhySkip(a *status.App, r Request) string {
 		return fmt.Sprintf("it is drained. To try it all the same, run: regent rehearse %s --on %s --drained", a.Name, r.On)
 	case !c.Standing.Unable(), c.Standing == status.StandingDrained:
 		return ""
-	case c.Standing == status.StandingFailed && fault.OfNode(c.Fault, c.Error) != fault.WrongData:
+	case c.Standing == status.StandingFailed && c.Fault != fault.WrongData:
 		return ""
 	}
 	return status.OneLine(strings.TrimPrefix(explain.CandidateSentence(c), string(r.On)+": "))

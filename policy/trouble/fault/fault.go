@@ -4,7 +4,7 @@ package fault
 
 import "errors"
 
-// Fault is empty if there is no error, or if an older node has written the text. Read it through OfNode, OfApp, OfCleanup or OfWait.
+// Fault is empty if there is no error. Read a stored one through OfCleanup.
 type Fault string
 
 // Other is each cause on which no decision depends.

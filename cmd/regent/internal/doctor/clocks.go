@@ -18,8 +18,7 @@ import (
 const hintDate = "start a time service on each machine, so that the times in logs are right. Run: timedatectl set-ntp true"
 
 func hintRate(host string) string {
-	return "on " + host + ", run: chronyc tracking. If Frequency is above 500 ppm, choose another clock source. " +
-		"For regent 0.2.0 or older, also set maxslewrate 400 in chrony.conf"
+	return "on " + host + ", run: chronyc tracking. If Frequency is above 500 ppm, choose another clock source"
 }
 
 // Clocks compares the clocks of the nodes. It reads them now, and again after the given time. It returns

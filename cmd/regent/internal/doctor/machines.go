@@ -127,7 +127,7 @@ func slew(name, host string, ppm *float64) Check {
 	case ppm == nil:
 		return skipped(name, "this system does not show the speed of its clock")
 	case math.Abs(*ppm) > policy.DriftMax/2*1e6:
-		return warning(name, hintRate(host), text+". A passing correction is safe for nodes newer than 0.2.0. If it lasts, the hardware clock has a wrong speed; two clocks may differ by at most %s", *ppm, percent(policy.DriftMax))
+		return warning(name, hintRate(host), text+". A passing correction is safe. If it lasts, the hardware clock has a wrong speed; two clocks may differ by at most %s", *ppm, percent(policy.DriftMax))
 	}
 	return ok(name, text, *ppm)
 }

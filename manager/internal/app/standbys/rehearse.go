@@ -180,9 +180,7 @@ func (l *lead) inspectStandby(ctx context.Context) (found rehearsal.Inspection, 
 	ctx, cancel := context.WithTimeout(ctx, askMax)
 	defer cancel()
 	err := l.Client.Call(ctx, l.request.On, l.step(rehearsal.Request{Step: rehearsal.Inspect}), &found)
-	if service.Code(err) == service.CodeBadRequest {
-		return found, "it runs an older regent, which can't take part. Upgrade it first"
-	} else if err == nil && found.Problem == "" {
+	if err == nil && found.Problem == "" {
 		found.Copy, err = l.findCopy(ctx)
 	}
 	if err != nil {

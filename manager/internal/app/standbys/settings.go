@@ -14,7 +14,6 @@ import (
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/standby"
-	"github.com/regent/regent/policy/status"
 )
 
 // Does this node have the settings of an app's owner? Each node writes its fingerprints into the app's record when they change.
@@ -34,23 +33,39 @@ type settingsWatch struct {
 	verdict standby.Verdict
 }
 
+// SteerSettings takes that action of the state machine. It does not block.
+func (s *Standbys) SteerSettings(action machine.SteerSettings) {
+	s.steered.Store(action.App, action.Steering)
+}
+
+// steering returns false unless this node compares the app's settings.
+func (s *Standbys) steering(c *config.Config, app policy.App) (standby.Steering, bool) {
+	found, _ := s.steered.Load(app)
+	steering, _ := found.(standby.Steering)
+	_, configured := c.App(app) // the state machine says nothing more about an app that it has forgotten
+	return steering, configured && len(steering.Nodes) > 0
+}
+
 // WatchSettings reports the settings of units and projects, and tells the state machine whether they are the owner's, until ctx ends.
 func (s *Standbys) WatchSettings(ctx context.Context) {
 	watches := map[policy.App]*settingsWatch{}
 	for async.Sleep(ctx, async.UntilBeat(time.Second)) {
-		d, c, kept := s.view(), s.Agent.Config(), map[policy.App]*settingsWatch{}
-		for i := range d.Apps {
-			a := &d.Apps[i]
-			if !s.comparesSettings(c, a) {
+		c, kept := s.Agent.Config(), map[policy.App]*settingsWatch{}
+		for name := range s.steered.Range {
+			app := name.(policy.App)
+			steering, compares := s.steering(c, app)
+			if !compares {
 				continue
 			}
-			w := watches[a.Name]
+			w := watches[app]
 			if w == nil {
 				w = &settingsWatch{}
 			}
-			kept[a.Name] = w
-			s.lookIfDue(ctx, w, c, a)
-			s.judgeSettings(w, d, a)
+			kept[app] = w
+			s.lookIfDue(ctx, w, c, app, steering.Epoch)
+			if w.verdict.Judge(s.settings(app), s.Self, steering.Owner, steering.VersionOf) {
+				s.Agent.Post(machine.SettingsCompared{App: app, Differs: w.verdict.IsStale()})
+			}
 		}
 		for app, w := range watches {
 			if kept[app] == nil && w.verdict.IsStale() {
@@ -61,18 +76,13 @@ func (s *Standbys) WatchSettings(ctx context.Context) {
 	}
 }
 
-func (s *Standbys) comparesSettings(c *config.Config, a *status.App) bool {
-	app, configured := c.App(a.Name)
-	return configured && (app.Unit != "" || app.Compose != "") && len(listed(a)) > 1 && slices.Contains(listed(a), s.Self)
-}
-
 // lookIfDue does not wait for the look, because a disk may hang.
-func (s *Standbys) lookIfDue(ctx context.Context, w *settingsWatch, c *config.Config, a *status.App) {
+func (s *Standbys) lookIfDue(ctx context.Context, w *settingsWatch, c *config.Config, app policy.App, running policy.Epoch) {
 	if w.looking != nil && !async.Closed(w.looking) {
 		return
 	}
 	isNew := w.config != c
-	hasStarted := a.State == status.AppRunning && a.Epoch != w.epoch
+	hasStarted := running != 0 && running != w.epoch
 	switch {
 	case isNew || hasStarted:
 		w.next = time.Now().Add(secondLook)
@@ -82,31 +92,15 @@ func (s *Standbys) lookIfDue(ctx context.Context, w *settingsWatch, c *config.Co
 		w.next = time.Now().Add(async.UntilBeat(settingsEvery))
 	}
 	if w.config = c; hasStarted {
-		w.epoch = a.Epoch
+		w.epoch = running
 	}
 	w.verdict.Doubt()
 	w.looking = async.Go(func() {
 		if isNew {
-			s.Apps.Fingerprint(a.Name) // an early baseline misses no change
+			s.Apps.Fingerprint(app) // an early baseline misses no change
 		}
-		s.reportSettings(ctx, a.Name)
+		s.reportSettings(ctx, app)
 	})
-}
-
-// judgeSettings tells the state machine of a new verdict.
-func (s *Standbys) judgeSettings(w *settingsWatch, d *status.Document, a *status.App) {
-	versionOf := func(n node.Name) string { return d.FindNode(n).Version }
-	if w.verdict.Judge(s.settings(a.Name), s.Self, realOwner(a), versionOf) {
-		s.Agent.Post(machine.SettingsCompared{App: a.Name, Differs: w.verdict.IsStale()})
-	}
-}
-
-// realOwner is empty while the app runs nowhere, or only on trial.
-func realOwner(a *status.App) node.Name {
-	if a.State != status.AppRunning || a.Rehearsing {
-		return ""
-	}
-	return a.Node
 }
 
 // report is the last look that needed no write. Its lock keeps an older look from overwriting a newer one.
@@ -124,18 +118,17 @@ func (s *Standbys) reportSettings(ctx context.Context, app policy.App) {
 	last := found.(*report)
 	last.Lock()
 	defer last.Unlock()
-	d := s.view()
-	a := d.FindApp(app)
-	if a == nil || !s.comparesSettings(s.Agent.Config(), a) {
+	steering, compares := s.steering(s.Agent.Config(), app)
+	if !compares {
 		return
 	}
 	look, ok := s.Apps.Settings(app)
 	if !ok {
 		return
 	}
-	look.Version = d.FindNode(s.Self).Version
-	record, nodes := s.settings(app), listed(a)
-	owns := realOwner(a) == s.Self
+	look.Version = steering.VersionOf(s.Self)
+	record, nodes := s.settings(app), steering.Nodes
+	owns := steering.Owner == s.Self
 	isSameLook := look.Reporter == last.look.Reporter && maps.Equal(look.Sums, last.look.Sums)
 	if isSameLook && record == last.record && owns == last.owns && slices.Equal(nodes, last.listed) {
 		return
@@ -156,12 +149,11 @@ func (s *Standbys) reportSettings(ctx context.Context, app policy.App) {
 
 // AcceptSettings accepts what differs between this node and the others now.
 func (s *Standbys) AcceptSettings(ctx context.Context, app policy.App) error {
-	a := s.view().FindApp(app)
-	if a == nil || !s.comparesSettings(s.Agent.Config(), a) {
+	if _, compares := s.steering(s.Agent.Config(), app); !compares {
 		return nil
 	}
-	s.fingerprint(ctx, []policy.App{a.Name})
-	return s.changeSettings(ctx, a.Name, func(r standby.Settings) standby.Settings { return r.WithAccepted(s.Self) })
+	s.fingerprint(ctx, []policy.App{app})
+	return s.changeSettings(ctx, app, func(r standby.Settings) standby.Settings { return r.WithAccepted(s.Self) })
 }
 
 func (s *Standbys) settings(app policy.App) *standby.Settings {
@@ -190,12 +182,4 @@ func (s *Standbys) changeSettings(ctx context.Context, app policy.App, change fu
 	for store.WatchedSettings(app) == before && async.Sleep(ctx, lookEvery) {
 	}
 	return nil
-}
-
-// viewWithSettings is like view, and has the differences of the settings.
-func (s *Standbys) viewWithSettings() *status.Document {
-	d := s.view()
-	d.Apps = slices.Clone(d.Apps)
-	d.AddSettings(s.settings, policy.TimeOf(time.Now()))
-	return d
 }

@@ -43,6 +43,7 @@ type Standbys struct {
 	life    context.Context
 	leading sync.Map // the first apps of the groups whose rehearsal this node leads
 	reports sync.Map // policy.App → *report
+	steered sync.Map // policy.App → standby.Steering
 }
 
 // New returns a node's Standbys. The context must end when the node stops.
@@ -107,6 +108,14 @@ func (s *Standbys) ForgetPorts(ctx context.Context, app policy.App) error {
 func (s *Standbys) view() *status.Document {
 	st := s.Agent.Status()
 	return &status.Document{Node: st.Node, Nodes: st.Nodes, Apps: st.Apps}
+}
+
+// viewWithSettings is like view, and has the differences of the settings.
+func (s *Standbys) viewWithSettings() *status.Document {
+	d := s.view()
+	d.Apps = slices.Clone(d.Apps)
+	d.AddSettings(s.settings, policy.TimeOf(time.Now()))
+	return d
 }
 
 // member is an app of a group, as this node's files define it.

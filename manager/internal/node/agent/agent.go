@@ -81,6 +81,9 @@ type Dependencies struct {
 	SteerJob func(machine.SteerJob)
 	// SteerData is needed only for apps with data. It must not block.
 	SteerData func(machine.SteerData)
+
+	// SteerSettings is needed only for units and projects. It must not block.
+	SteerSettings func(machine.SteerSettings)
 	// CheckAgain is needed only for apps with copies and the check "eligible". It must not block.
 	CheckAgain func(machine.CheckAgain)
 }

@@ -187,7 +187,7 @@ func (l *loop) step(ctx context.Context) {
 // urgencyOf returns async.Rush or async.Alert, or nil for what a node does on a quiet day.
 func urgencyOf(a machine.Action) chan<- struct{} {
 	switch a := a.(type) {
-	case machine.SendHeartbeat, machine.SendPulse, machine.SteerData:
+	case machine.SendHeartbeat, machine.SendPulse, machine.SteerData, machine.SteerSettings:
 		return nil
 	case machine.StopApp, machine.KillApp, machine.FreezeApp:
 		return async.Rush
@@ -243,6 +243,8 @@ func (l *loop) perform(ctx context.Context, a machine.Action) {
 		if l.SteerData != nil {
 			l.SteerData(a)
 		}
+	case machine.SteerSettings:
+		l.SteerSettings(a)
 	case machine.CheckAgain:
 		l.CheckAgain(a)
 	case machine.RetryCleanup:

@@ -15,7 +15,8 @@ func (m *Machine) surroundings() lease.Surroundings {
 	quick := !m.throttle.slow && m.throttle.took <= m.cfg.Lease.Request/2 // only renewals bring that average down
 	s := lease.Surroundings{
 		Hindrances: m.hindrances(), Panel: m.surveyPanel(), Mirror: m.bucket.seq, Newest: m.bucket.highest,
-		Idle: m.phase == PhaseUp && len(m.requests) == 0 && quick && m.consentToRest() == lease.MayRest,
+		Idle:   m.phase == PhaseUp && len(m.requests) == 0 && quick && m.consentToRest() == lease.MayRest,
+		AllNew: !m.anyMember(func(mb *member) bool { return mb.heartbeat.Rest == "" }), // a hidden node expires sessions too
 	}
 	for _, mb := range m.members {
 		if b := &mb.heartbeat; mb.isUp() && !b.Hidden {

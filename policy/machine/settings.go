@@ -21,7 +21,7 @@ type SteerSettings struct {
 func (SteerSettings) action() {}
 
 // settingsSteering is empty unless the app is a unit or a project, and this node is one of several in its list.
-func (m *Machine) settingsSteering(a *app) (s standby.Steering) {
+func (m *facts) settingsSteering(a *app) (s standby.Steering) {
 	hasSettings := a.What != nil && a.What.Kind.HasSettings()
 	if !hasSettings || a.Spec == nil || !a.listed(m.cfg.Self) || len(a.Spec.Nodes()) < 2 {
 		return s
@@ -43,7 +43,7 @@ func (m *Machine) settingsSteering(a *app) (s standby.Steering) {
 }
 
 // versionOn returns the version of regent that a node has named last.
-func (m *Machine) versionOn(n node.Name) string {
+func (m *facts) versionOn(n node.Name) string {
 	if n == m.cfg.Self {
 		return m.cfg.Version
 	}

@@ -9,7 +9,7 @@ var witnessTeeth = []tooth{
 		{inParts + "lease/deadline.go", "\t\tl.countPulse(now, s.pulses.slowest()", "\t\ts.pulses.needed[s.pulses.needed.find(a.Witness)].answered = a.Sent.add(now.Sub(a.Sent.At))\n\t\tl.countPulse(now, s.pulses.slowest()"},
 	}},
 	{name: "pulse: counts for ever", by: `I[14]`, edits: []edit{
-		{inParts + "lease/deadline.go", "l.terms.PulsesFor()", "100*l.terms.PulsesFor()"},
+		{inParts + "lease/deadline.go", "l.pulsesFor()", "100*l.pulsesFor()"},
 	}},
 	{name: "pulse: the witnesses of an unanswered write are not asked", by: `I[14]`, also: `I2`, edits: []edit{
 		{inParts + "lease/pulse.go", "p.needed = p.needed.with(chosen)", ""},
@@ -58,6 +58,9 @@ var witnessTeeth = []tooth{
 	}},
 	{name: "rest: it never ends", pkg: "tests/machinetest", by: "TestRestEndsInTimeForAStall", edits: []edit{
 		{inParts + "lease/rest.go", "t.Grace / restShare", "t.Grace"},
+	}},
+	{name: "rest: pulses outlast the wait of an older node", pkg: "policy/machine/internal/lease", by: "TestPulsesEndInTimeForOlderNodes", edits: []edit{
+		{inParts + "lease/rest.go", "if !l.allNew {", "if false {"},
 	}},
 	{name: "rest: it needs no consent", pkg: "tests/machinetest", by: "TestRestNeedsEveryConsent", edits: []edit{
 		{inMachine + "rest.go", " && b.Rest == lease.MayRest", ""},

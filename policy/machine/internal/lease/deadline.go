@@ -85,6 +85,7 @@ func (l *State) pulsesCount(now clock.Instant, h Hindrances) bool {
 // that pulse counts only for the short lease. Such a pulse keeps no node from being calm.
 func (l *State) Pulse(now Moment, around Surroundings) (to []node.Name, onlyShort bool) {
 	s, panel := &l.session, around.Panel.usable(l.terms)
+	l.allNew = around.AllNew
 	if s.pulses.sentAt = now.At; !l.unhindered(now.At, around.Hindrances) {
 		return nil, false
 	}
@@ -127,7 +128,7 @@ func (l *State) Answered(now clock.Instant, a Answer, h Hindrances) {
 
 func (l *State) countPulse(now clock.Instant, sent Moment) {
 	s := &l.session
-	s.long.advance(sent.atMost(s.acked.add(l.terms.PulsesFor())).add(l.terms.Fence()))
+	s.long.advance(sent.atMost(s.acked.add(l.pulsesFor())).add(l.terms.Fence()))
 	s.renewAt = s.rest.postpone(now, sent.At, s.renewAt, l.terms.Renew)
 }
 

@@ -37,6 +37,7 @@ type State struct {
 	askedAt    clock.Instant // when this node last sent a pulse
 	answeredAt clock.Instant // when this node last answered a pulse
 
+	allNew       bool // see Surroundings
 	stallEndedAt clock.Instant
 	headStart    headStart
 }

@@ -37,7 +37,7 @@ func registered(p Panel) (*State, *policy.SessionRecord) {
 
 func TestWhatMovesTheDeadline(t *testing.T) {
 	type steps = []func(*State)
-	pulse := func(l *State) { l.Pulse(at(1), Surroundings{}) }
+	pulse := func(l *State) { l.Pulse(at(1), Surroundings{AllNew: true}) }
 	answer := func(now int, a Answer, h Hindrances) func(*State) {
 		return func(l *State) { l.Answered(at(now).At, a, h) }
 	}
@@ -82,7 +82,7 @@ func TestWhatMovesTheDeadline(t *testing.T) {
 func TestPulsesCountOnlyForTheGrace(t *testing.T) {
 	l, _ := registered(voters())
 	for second := range 200 {
-		l.Pulse(at(second), Surroundings{})
+		l.Pulse(at(second), Surroundings{AllNew: true})
 	}
 	if got, want := l.Deadline().At.Sub(at(0).At), terms.PulsesFor()+terms.Fence(); got != want {
 		t.Errorf("the lease lasted %v, want %v", got, want)
@@ -150,13 +150,15 @@ func TestWhenAnotherNodeMayExpireTheSession(t *testing.T) {
 	}
 }
 
-func TestPulsesEndAfterTheGrace(t *testing.T) {
-	const grace = 80
-	l, _ := registered(voters())
-	for second := range 100 {
-		l.Pulse(at(second), Surroundings{})
-	}
-	if last := l.Deadline().At.Add(-terms.Fence()); last > at(grace).At || last < at(grace-1).At {
-		t.Errorf("pulses count for %v", last.Sub(at(0).At))
+// After a loss of data, version 0.2.0 waits 70 s for pulses, whatever the record says.
+func TestPulsesEndInTimeForOlderNodes(t *testing.T) {
+	for allNew, grace := range map[bool]int{false: 70, true: 80} {
+		l, _ := registered(voters())
+		for second := range 100 {
+			l.Pulse(at(second), Surroundings{AllNew: allNew})
+		}
+		if last := l.Deadline().At.Add(-terms.Fence()); last > at(grace).At || last < at(grace-1).At {
+			t.Errorf("all nodes new: %v: pulses count for %v", allNew, last.Sub(at(0).At))
+		}
 	}
 }

@@ -11,7 +11,7 @@ import (
 // in time, the node rests: it postpones the renewal. That spares the disks, and changes no rule of safety.
 // If an answer is missing, the renewal leaves Lease.Renew after the last good pulse, and so has its usual time.
 
-// Consent says whether a node lets the others rest.
+// Consent says whether a node lets the others rest. Older versions give none.
 type Consent string
 
 // The values of Consent.
@@ -26,6 +26,7 @@ type Surroundings struct {
 	Hindrances
 	Panel  Panel
 	Idle   bool            // all nodes consent to a rest, and this node waits for no answer of the store
+	AllNew bool            // every known node, up or not, is of a version that can rest
 	Mirror policy.Revision // of this node
 	Newest policy.Revision // of any node's mirror
 }
@@ -40,6 +41,16 @@ type rest struct {
 
 // restShare is the part of Lease.Grace that a rest may use up. The remainder is for a stall.
 const restShare = 8
+
+// pulsesFor returns for how long after a renewal a pulse counts. After a loss of data, version 0.2.0 waits by its own
+// Grace, which lacks the share of the rest. Such a node is refused, but nobody can keep it from claiming an app.
+func (l *State) pulsesFor() time.Duration {
+	d := l.terms.PulsesFor()
+	if !l.allNew {
+		d -= d / restShare
+	}
+	return d
+}
 
 func newRest(renewed clock.Instant, t policy.Lease) rest {
 	return rest{fresh: renewed, until: renewed.Add(t.Grace / restShare)}

@@ -52,7 +52,7 @@ func (l *State) Stall(now clock.Instant, mirror policy.Revision, h Hindrances) *
 	}
 	end := s.long.At
 	if l.pulsesCount(now, h) && l.silentWitness(now) == "" {
-		end = s.acked.At.Add(l.terms.PulsesFor() + l.terms.Fence())
+		end = s.acked.At.Add(l.pulsesFor() + l.terms.Fence())
 	}
 	return &status.Stall{ForMS: now.Sub(s.stalledAt).Milliseconds(), LeftMS: max(end.Sub(now), 0).Milliseconds()}
 }

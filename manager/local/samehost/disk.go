@@ -12,11 +12,6 @@ import (
 // ErrDiskHangs means that a write to the data directory did not finish in time.
 var ErrDiskHangs = errors.New("the disk of the data directory does not answer")
 
-// RemovalMax has no effect.
-//
-// Deprecated: the end of an instance waits for no write. See Tidying.
-const RemovalMax = 2 * time.Second
-
 // Tidying runs the writes that only tidy up after an instance. The end of the instance must not wait for
 // them: the node is killed if it can't confirm that end in time.
 var Tidying spool.Queue

@@ -1,11 +1,11 @@
 package apps
 
 import (
-	"context"
 	"sync"
 	"time"
 
-	"github.com/regent/regent/internal/async"
+	"golang.org/x/sync/singleflight"
+
 	"github.com/regent/regent/manager/internal/app/run"
 	"github.com/regent/regent/manager/internal/app/workload"
 	"github.com/regent/regent/manager/internal/fence/guard"
@@ -29,9 +29,7 @@ type Examiner struct {
 	Clock        agent.Clock
 	TimeSync     func(dir string, limit time.Duration) (time.Duration, error)
 
-	disk     sharedCall[checkup.Disk]
-	fsync    sharedCall[syncTime]
-	programs sharedCall[[]checkup.Program]
+	calls singleflight.Group // see shared
 }
 
 func (e *Examiner) ReadClock() checkup.Clock {
@@ -46,9 +44,9 @@ func (e *Examiner) Examine() checkup.Machine {
 	}
 	var both sync.WaitGroup
 	fsync := syncTime{took: examineMax / 5} // if the five syncs of TimeSync don't end in time
-	both.Go(func() { e.fsync.do(&fsync, e.timeSync) })
-	both.Go(func() { e.disk.do(&m.Disk, func() checkup.Disk { return samehost.ExamineDisk(e.Dir) }) })
-	ok := e.programs.do(&m.Programs, e.brokenPrograms)
+	both.Go(func() { shared(&e.calls, "fsync", &fsync, e.timeSync) })
+	both.Go(func() { shared(&e.calls, "disk", &m.Disk, func() checkup.Disk { return samehost.ExamineDisk(e.Dir) }) })
+	ok := shared(&e.calls, "programs", &m.Programs, e.brokenPrograms)
 	both.Wait()
 	m.Disk.SyncMS = fsync.took.Milliseconds()
 	if fsync.err != nil && m.Disk.Write == checkup.WriteOK {
@@ -85,26 +83,14 @@ func (e *Examiner) brokenPrograms() (broken []checkup.Program) {
 	return broken
 }
 
-// sharedCall lets concurrent callers share one call. So a disk that hangs blocks only one thread, however
-// often people ask.
-type sharedCall[T any] struct {
-	mu     sync.Mutex
-	done   <-chan struct{} // closed when the latest call has returned
-	result *T
-}
-
-// do stores the result of f() in *to. If that takes longer than examineMax, do returns false and stores nothing.
-func (s *sharedCall[T]) do(to *T, f func() T) bool {
-	s.mu.Lock()
-	if s.done == nil || async.Closed(s.done) {
-		result := new(T)
-		s.result, s.done = result, async.Go(func() { *result = f() })
+// shared stores the result of f() in *to. If that takes longer than examineMax, it returns false and stores nothing.
+// Concurrent callers share one call. So a disk that hangs blocks only one thread, however often people ask.
+func shared[T any](calls *singleflight.Group, name string, to *T, f func() T) bool {
+	select {
+	case r := <-calls.DoChan(name, func() (any, error) { return f(), nil }):
+		*to = r.Val.(T)
+		return true
+	case <-time.After(examineMax):
+		return false
 	}
-	done, result := s.done, s.result
-	s.mu.Unlock()
-	inTime := async.ReceiveWithin(context.Background(), done, examineMax)
-	if inTime {
-		*to = *result
-	}
-	return inTime
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/manager/internal/app/osproc"
 	"github.com/regent/regent/manager/internal/resource/systemd"
 	"github.com/regent/regent/manager/internal/resource/unitnote"
 	"github.com/regent/regent/manager/local"
@@ -75,7 +76,7 @@ func addWarnings(s *config.Survey, app policy.App, texts ...string) {
 func (r *Reloader) runningUnits(files, next *config.Config) (running []config.RunningUnit) {
 	used, self := r.Agent.Config(), r.Roster.Self
 	apps := slices.DeleteFunc(slices.Clone(files.Apps), func(a config.App) bool { return a.Unit == "" || used.TakesUnit(self, a.Unit) })
-	for i, runs := range async.Map(apps, func(a config.App) bool { return unitOf(a).MayRun() }) {
+	for i, runs := range async.Map(apps, func(a config.App) bool { return osproc.Command{App: a}.MayRun() }) {
 		a := apps[i]
 		old, known := used.App(a.Name)
 		if asApp := known && old.Unit == a.Unit && slices.Contains(r.Agent.Status().Instances, a.Name); runs && !asApp {

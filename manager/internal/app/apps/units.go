@@ -11,7 +11,6 @@ import (
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager/internal/app/osproc"
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/status"
 )
@@ -29,11 +28,6 @@ type keeping struct {
 	ownTime     bool
 	project     string // the file and the variables of a Compose project
 	scheduled   bool
-}
-
-// unitOf names the unit or the Compose project of an app.
-func unitOf(app config.App) osproc.Command {
-	return osproc.Command{Unit: app.Unit, Compose: app.Compose, VolumeDir: app.VolumeDir, Env: app.Env}
 }
 
 // awaitAdoptions waits until the units that ran before they became apps have stopped.
@@ -69,9 +63,8 @@ func (a *Runners) keepUnits() {
 		adopted, announced := make(chan struct{}), make(chan struct{}, 1)
 		kept[app.Unit] = keeper{wanted, cancel, adopted}
 		log := a.Log.With("app", string(app.Name), "unit", app.Unit)
-		k := osproc.UnitKeeper{Name: app.Unit, StopTimeout: wanted.stopTimeout, OwnTime: wanted.ownTime, Scheduled: wanted.scheduled, Log: log}
 		var wasAdopting atomic.Bool
-		k.Remark = func(kind status.RemarkKind, text string) {
+		remark := func(kind status.RemarkKind, text string) {
 			if kind == status.RemarkAdopting && wasAdopting.Swap(text != "") && text == "" {
 				a.Copies.Of(app.Name).LookAgain() // before the end of the remark lets another node start
 			}
@@ -84,7 +77,7 @@ func (a *Runners) keepUnits() {
 		}
 		added = append(added, func() {
 			go func() {
-				unitOf(app).Keep(ctx, k)
+				osproc.Command{App: app}.Keep(ctx, log, remark)
 				async.Offer(announced, struct{}{})
 				close(adopted)
 			}()

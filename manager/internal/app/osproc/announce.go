@@ -96,14 +96,14 @@ func (a *Announcer) runOnce(instance, awake context.Context, s run.Start) error 
 	defer cancel()
 	defer context.AfterFunc(instance, cancel)()
 	c := a.Runner.Command
-	id, err := unlessEnded(ctx, c.User.lookup)
+	id, err := unlessEnded(ctx, c.user().lookup)
 	if err == nil && ctx.Err() == nil {
-		secrets := announce.Secrets(c.Args, c.Env)
+		secrets := announce.Secrets(c.Command, c.Env)
 		commands := &execChecks{
 			runner: a.Runner, instance: ctx, start: s, recordAs: "regent@check", kind: policy.ExcerptAnnounce, id: id, busy: a.busy,
 			quote: func(c *child) string { return c.lastLine(secrets) },
 		}
-		err = commands.probe(ctx, c.Args)
+		err = commands.probe(ctx, c.Command)
 	}
 	switch {
 	case instance.Err() != nil || awake.Err() != nil:

@@ -6,6 +6,7 @@ import (
 	"encoding/gob"
 	"errors"
 	"io/fs"
+	"log/slog"
 	"os"
 	"syscall"
 	"time"
@@ -20,6 +21,8 @@ import (
 	"github.com/regent/regent/manager/local/samehost"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/checkup"
+	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/status"
 )
 
 // body is what the process of a Runner does. It executes a program, or it stands in for a systemd unit or a Compose project.
@@ -27,7 +30,7 @@ type body interface {
 	// examine returns why the body could not start now.
 	examine(id identity, hurry bool) (checkup.Fault, error)
 	// keep and mayRun are about copies that somebody else starts: see Command.Keep and Command.MayRun.
-	keep(context.Context, UnitKeeper)
+	keep(context.Context, unit.Keeper)
 	mayRun() bool
 
 	// call returns what the process needs for one start.
@@ -70,12 +73,21 @@ func (c Command) body() body {
 	return programBody{c}
 }
 
+// Keep keeps the unit or the Compose project stopped unless it runs as an app, until ctx ends. It returns when it has tried that once.
+// An empty text withdraws a remark.
+func (c Command) Keep(ctx context.Context, log *slog.Logger, remark func(kind status.RemarkKind, text string)) {
+	c.body().keep(ctx, unit.Keeper{App: c.App, Log: log, Remark: remark})
+}
+
+// MayRun reports whether the unit runs, or the Compose project runs without regent. It is also true if systemd or Docker does not tell.
+func (c Command) MayRun() bool { return c.body().mayRun() }
+
 // checks is that of most bodies.
 func (c Command) checks(ready, health run.Probe) (policy.Checks, run.Probe, run.Probe) {
 	return c.Checks, ready, health
 }
 
-// programBody executes Command.Args.
+// programBody executes the app's command.
 type programBody struct{ Command }
 
 func (b programBody) examine(id identity, _ bool) (checkup.Fault, error) {
@@ -106,12 +118,10 @@ func (programBody) start(i *run.Instance, c *child, call execCall, detach func()
 	return i.MarkStarted()
 }
 
-// keep takes the unit from the settings alone.
-func (programBody) keep(ctx context.Context, k UnitKeeper) { k.Keep(ctx) }
-
-func (programBody) mayRun() bool          { return false }
-func (programBody) allowsShortcuts() bool { return true }
-func (programBody) sealed() samehost.Unit { return "" }
+func (programBody) keep(context.Context, unit.Keeper) {}
+func (programBody) mayRun() bool                      { return false }
+func (programBody) allowsShortcuts() bool             { return true }
+func (programBody) sealed() samehost.Unit             { return "" }
 func (programBody) processes(c *child) []int {
 	return procinfo.Descendants(c.group.PGID, procinfo.ProcessesMax)
 }
@@ -144,7 +154,7 @@ func (viaStandIn) stillStops(*child) bool    { return false }
 // startStandIn sends the call to the child. The app runs before its start is complete, so a stop sends SIGTERM and does not kill.
 // stopping() says what a slow stop waits for, and interruption() why the started app is down.
 func (b viaStandIn) startStandIn(i *run.Instance, c *child, call execCall, stopping, interruption func() string) error {
-	if b.OwnStopTime { // the node does not kill after StopTimeout, so systemd or Docker limits the stop
+	if b.HasOwnStopTime() { // the node does not kill after stop.timeout, so systemd or Docker limits the stop
 		i.AwaitPlannedStop(func() { i.ShowStatus(stopping()) })
 	}
 	defer context.AfterFunc(i.Ending(), func() { c.signal(syscall.SIGTERM) })()
@@ -177,13 +187,13 @@ func (b unitBody) examine(_ identity, hurry bool) (checkup.Fault, error) {
 
 func (b unitBody) call(s run.Start, login NATS, _ identity) (execCall, error) {
 	return execCall{
-		Env:     Command{Env: b.Env}.environment(nil, s, login).list(),
-		StandIn: unit.StandIn{Name: b.Unit, Kind: b.Kind, StopTimeout: b.StopTimeout, OwnTime: b.OwnStopTime},
+		Env:     Command{App: config.App{Env: b.Env}}.environment(nil, s, login).list(),
+		StandIn: unit.StandIn{App: b.App, Kind: b.Kind},
 	}, systemd.CheckMachine()
 }
 
 func (b unitBody) sealed() samehost.Unit {
-	if b.Kind == OneshotUnit { // a seal would kill its ExecStop
+	if b.Kind == unit.Oneshot { // a seal would kill its ExecStop
 		return ""
 	}
 	return b.viaStandIn.sealed()
@@ -195,7 +205,7 @@ func (b unitBody) start(i *run.Instance, c *child, call execCall, detach func() 
 		if i.Killed() == nil { // systemd passes a stop on by itself, but a kill may follow
 			<-i.Gone()
 		}
-		if b.Kind == DaemonUnit && i.Killed() != nil {
+		if b.Kind == unit.Daemon && i.Killed() != nil {
 			unit.HaltBound(b.Unit)
 		}
 	})
@@ -213,6 +223,6 @@ func (b unitBody) start(i *run.Instance, c *child, call execCall, detach func() 
 	})
 }
 
-func (unitBody) keep(ctx context.Context, k UnitKeeper) { k.Keep(ctx) }
-func (b unitBody) mayRun() bool                         { return unit.MayRun(b.Unit) }
-func (unitBody) stopError(end *os.ProcessState) error   { return unit.StopError(end.ExitCode()) }
+func (unitBody) keep(ctx context.Context, k unit.Keeper) { k.Keep(ctx) }
+func (b unitBody) mayRun() bool                          { return unit.MayRun(b.Unit) }
+func (unitBody) stopError(end *os.ProcessState) error    { return unit.StopError(end.ExitCode()) }

@@ -2,6 +2,7 @@ package osproc
 
 import (
 	"bytes"
+	"reflect"
 	"slices"
 	"testing"
 	"time"
@@ -10,22 +11,33 @@ import (
 	"github.com/regent/regent/manager/internal/resource/compose"
 	"github.com/regent/regent/manager/internal/resource/unit"
 	"github.com/regent/regent/manager/local/samehost"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/config"
 )
 
 func TestHelperGetsTheSettingsOfEachKind(t *testing.T) {
 	const file = "/srv/caf\xe9/compose.yaml" // not UTF-8
+	env := map[string]string{"TEXT": "\xff\n\""}
+	daemon := config.App{Unit: "db.service", Env: env, Stop: config.Stop{Timeout: config.DefaultStopTimeout}, StopTimeoutGiven: true}
+	job := config.App{Unit: "db.service", Env: env, Stop: config.Stop{Timeout: time.Minute}, Schedule: policy.Schedule{Cron: "@daily"}}
+	project := config.App{
+		Unit: "web.compose", Compose: file, VolumeDir: "/srv/volumes", Env: env, Stop: config.Stop{Timeout: config.DefaultStopTimeout},
+		Restart: policy.Restart{Max: 3, Within: time.Minute, Backoff: time.Second, Always: true},
+		Checks:  policy.Checks{StartTimeout: time.Hour, Ready: policy.Check{TCP: ":80"}, Health: policy.Check{Exec: []string{"true"}}},
+
+		FloatingIPs: []config.FloatingIP{{}}, Mounts: []config.Mount{{Path: "/srv"}},
+	}
 	for _, c := range []struct {
 		command Command
 		standIn standIn
 		sealed  samehost.Unit
 	}{
-		{Command{Args: []string{"true", "", "\xff"}}, nil, ""},
-		{Command{Unit: "db.service", OwnStopTime: true}, unit.StandIn{Name: "db.service", OwnTime: true}, "db.service"},
-		{Command{Unit: "db.service", Kind: OneshotUnit, StopTimeout: time.Minute}, unit.StandIn{Name: "db.service", Kind: unit.Oneshot, StopTimeout: time.Minute}, ""},
-		{Command{Unit: "web.compose", Compose: file, StopTimeout: time.Minute, OwnStopTime: true},
-			compose.StandIn{Name: "web.compose", File: file, StopTimeout: time.Minute, OwnTime: true}, "web.compose"},
+		{Command{App: config.App{Command: []string{"true", "", "\xff"}, Env: env}}, nil, ""},
+		{Command{App: daemon}, unit.StandIn{App: daemon}, "db.service"},
+		{Command{App: daemon, Kind: unit.Oneshot}, unit.StandIn{App: daemon, Kind: unit.Oneshot}, ""},
+		{Command{App: job, Kind: unit.Job}, unit.StandIn{App: job, Kind: unit.Job}, "db.service"},
+		{Command{App: project}, compose.StandIn{App: project}, "web.compose"},
 	} {
-		c.command.Env = map[string]string{"TEXT": "\xff\n\""}
 		b := c.command.body()
 		sent, _ := b.call(run.Start{}, NATS{}, identity{}) // this machine may lack systemd
 		var socket bytes.Buffer
@@ -36,7 +48,7 @@ func TestHelperGetsTheSettingsOfEachKind(t *testing.T) {
 			t.Errorf("%+v: the helper accepts a part of the call", c.command)
 		}
 		got, err := readCall(&socket)
-		if err != nil || got.StandIn != c.standIn || !slices.Equal(got.Args, c.command.Args) || !slices.Contains(got.Env, "TEXT=\xff\n\"") {
+		if err != nil || !reflect.DeepEqual(got.StandIn, c.standIn) || !slices.Equal(got.Args, c.command.Command) || !slices.Contains(got.Env, "TEXT=\xff\n\"") {
 			t.Errorf("%+v: the helper gets %+v with %q: %v", c.command, got.StandIn, got.Args, err)
 		}
 		if b.sealed() != c.sealed {

@@ -51,7 +51,7 @@ func (r *Runner) startChecks(i *run.Instance, s run.Start, login NATS, id identi
 // Watch repeats a check that belongs to no instance, until ctx ends. The check's processes are recorded under
 // no app's name, so that a check on a hung mount holds up no cleanup.
 func (r *Runner) Watch(ctx context.Context, c policy.Check, s run.Start, report func(error)) {
-	id, noUser := unlessEnded(ctx, r.Command.User.lookup)
+	id, noUser := unlessEnded(ctx, r.Command.user().lookup)
 	commands := &execChecks{runner: r, instance: ctx, start: s, recordAs: "regent@check", kind: policy.ExcerptEligible, id: id, busy: make(chan struct{}, 1)}
 	if len(c.Exec) == 0 { // an earlier check may have been a command
 		r.Excerpts.keep(policy.ExcerptEligible, "")
@@ -143,7 +143,7 @@ func (e *execChecks) runOnce(ctx context.Context, args []string) (output string,
 	r := e.runner
 	e.running.Store(true) // the program may be on a disk that hangs
 	call, err := unlessEnded(e.instance, func() (execCall, error) {
-		return Command{Args: args, Env: r.Command.Env, Dir: r.Command.Dir}.resolve(e.start, e.login, e.id)
+		return SideCommand(r.Command.App, args).resolve(e.start, e.login, e.id)
 	})
 	e.running.Store(false)
 	if err != nil {
@@ -160,10 +160,10 @@ func (e *execChecks) runOnce(ctx context.Context, args []string) (output string,
 	// Kill the cgroup too: a process outside the group could use ptrace to keep the check and the app from ending.
 	defer context.AfterFunc(ctx, func() { c.kill(); c.killOutsiders() })()
 	drain := c.readOutput(func(stream io.Reader, _ bool) { discardSlowly(stream) })
-	c.limiter = samehost.NewLimiter(r.Limits.Limits, r.Limits.NodeRun, c.group.Cgroup)
+	c.limiter = samehost.NewLimiter(r.Command.Limits, r.NodeRun, c.group.Cgroup)
 	defer c.limiter.Remove()
 	if err = r.record(e.instance, c); err == nil {
-		err = r.Limits.apply(c, &call)
+		err = r.limits().apply(c, &call)
 	}
 	if err != nil {
 		err = fmt.Errorf("%w: %w", policy.ErrNotChecked, err)
@@ -177,7 +177,7 @@ func (e *execChecks) runOnce(ctx context.Context, args []string) (output string,
 	waitWhile(func() bool { return c.killOutsiders() || !c.group.Cgroup.Empty() }) // a stuck process must fail the next checks
 	c.mark.Release()
 	e.running.Store(false)
-	exit := r.Limits.explain(c, run.Result{Reason: state.String()})
+	exit := r.limits().explain(c, run.Result{Reason: state.String()})
 	r.Groups.Remove(c.group)
 	drain()
 	if err != nil || state.Success() {

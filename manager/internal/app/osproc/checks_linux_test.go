@@ -38,7 +38,7 @@ func TestExecCheckUsesTheAppsEnvDirAndUser(t *testing.T) {
 	r, want := newRig("sleep", "1000"), "a blue /usr"
 	r.Command.Env, r.Command.Dir = map[string]string{"COLOR": "blue"}, "/usr"
 	if os.Geteuid() == 0 {
-		r.Command.User.Name, want = "nobody", want+" nobody"
+		r.Command.User, want = "nobody", want+" nobody"
 	}
 	r.Command.Checks.Ready = shellCheck("echo $REGENT_APP $COLOR $(pwd) $(id -un 2>&1); exit 3", time.Minute)
 	if c := awaitCondition(t, r.run(t), "exit status 3"); c.Check != "not ready: exit status 3" {

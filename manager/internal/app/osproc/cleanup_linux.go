@@ -30,8 +30,8 @@ import (
 // Cleanup implements run.Cleanup with a command. samehost/cleanup_linux.go says who runs the command.
 type Cleanup struct {
 	App        policy.App
-	Command    Command // without Args: the app has no cleanup any longer, and Retry only forgets the failure
-	Unit       string  // a oneshot unit to stop before Command, which may then lack Args
+	Command    Command // empty: the app has no cleanup any longer, and Retry only forgets the failure
+	Unit       string  // a oneshot unit to stop before Command, which may then be empty
 	Lenient    bool    // after a failed start of Unit, a failed stop does not count
 	Timeout    time.Duration
 	Order      samehost.CleanupOrder
@@ -122,7 +122,7 @@ func (c *Cleanup) keepOutput(result error) error {
 }
 
 func (c *Cleanup) save(s run.Start) error {
-	id, err := c.Command.User.lookup()
+	id, err := c.Command.user().lookup()
 	if err != nil {
 		return err
 	}
@@ -140,7 +140,7 @@ func (c *Cleanup) save(s run.Start) error {
 
 // Arrange implements run.Cleanup. It gives up if the disk hangs.
 func (c *Cleanup) Arrange(i *run.Instance, s run.Start) (func() error, error) {
-	if len(c.Command.Args) == 0 && c.Unit == "" {
+	if len(c.Command.Command) == 0 && c.Unit == "" {
 		return nil, nil
 	}
 	ctx, cancel := context.WithCancel(i.Ending())
@@ -202,7 +202,7 @@ func (c *Cleanup) Retry() error {
 		return err
 	}
 	failed := c.file().Failed()
-	if len(c.Command.Args) == 0 && c.Unit == "" {
+	if len(c.Command.Command) == 0 && c.Unit == "" {
 		return os.RemoveAll(string(failed))
 	}
 	job := cleanupJob{Start: c.first().earlier.Start}

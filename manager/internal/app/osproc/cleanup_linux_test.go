@@ -14,6 +14,7 @@ import (
 	"github.com/regent/regent/manager/internal/app/run"
 	"github.com/regent/regent/manager/local/samehost"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/config"
 )
 
 // idleProcess starts a process group. id is its pid and start time, as a groups file has them.
@@ -38,7 +39,7 @@ func pendingCleanup(t *testing.T, node, lines string, order samehost.CleanupOrde
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "groups")
 	c := &Cleanup{
-		App: "web", Command: Command{Args: []string{"true"}}, Timeout: time.Minute, Order: order, GroupsFile: filepath.Join(dir, "run"),
+		App: "web", Command: Command{App: config.App{Command: []string{"true"}}}, Timeout: time.Minute, Order: order, GroupsFile: filepath.Join(dir, "run"),
 		Save: func(path string, data []byte) error { return os.WriteFile(path, data, 0o600) },
 	}
 	if err := cmp.Or(os.Mkdir(dir, 0o700), c.Save(c.GroupsFile, []byte("regent groups 2 "+node+"\ncleanups\n"+lines)), c.save(run.Start{App: c.App})); err != nil {
@@ -122,7 +123,7 @@ func TestRetryAfterALateSuccessKnowsTheInstance(t *testing.T) {
 	if err := c.run(run.Start{App: c.App, Node: "n1@a", Epoch: 7}, samehost.CleanupOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	c.Command.Args = []string{"sh", "-c", `test "$REGENT_NODE $REGENT_EPOCH" = "n1@a 7"`}
+	c.Command.Command = []string{"sh", "-c", `test "$REGENT_NODE $REGENT_EPOCH" = "n1@a 7"`}
 	save := c.Save
 	c.Save = func(path string, data []byte) error {
 		if c.saving.TryLock() {

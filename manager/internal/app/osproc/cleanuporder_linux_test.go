@@ -9,13 +9,14 @@ import (
 
 	"github.com/regent/regent/manager/internal/app/run"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/tests/kit/wait"
 )
 
 func TestRunningAppGetsTheOrderOfAReload(t *testing.T) {
 	groups := filepath.Join(t.TempDir(), "groups", "node")
 	cleanup := func(after ...policy.App) *Cleanup {
-		c := &Cleanup{App: "db", Command: Command{Args: []string{"true"}}, GroupsFile: groups}
+		c := &Cleanup{App: "db", Command: Command{App: config.App{Command: []string{"true"}}}, GroupsFile: groups}
 		c.Order.After, c.Save = after, func(path string, data []byte) error { return os.WriteFile(path, data, 0o600) }
 		return c
 	}

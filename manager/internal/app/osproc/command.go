@@ -13,55 +13,43 @@ import (
 	"slices"
 	"strings"
 	"syscall"
-	"time"
 
 	"github.com/regent/regent/internal/host/logins"
 	"github.com/regent/regent/manager/internal/app/run"
-	"github.com/regent/regent/policy"
+	"github.com/regent/regent/manager/internal/resource/unit"
 	"github.com/regent/regent/policy/checkup"
+	"github.com/regent/regent/policy/config"
 )
 
 // ErrNoCommand means that a Command is empty.
 var ErrNoCommand = errors.New("no command")
 
-// Errors of Check wrap these, unless the program itself is the problem.
+// Errors of Examine wrap these, unless the program itself is the problem.
 var (
 	errInterpreter = errors.New("the interpreter")
 	errDirectory   = errors.New("working directory")
 )
 
-// Command says what to run for an app, and how to stop it.
+// Command runs the command, the unit or the Compose project of an app.
+//
+// A program without a slash is searched in the PATH of its environment. A relative path with a slash is relative to Dir.
+// With a unit or a project, Dir and User apply only to the checks and the login.
 type Command struct {
-	// Args is the program and its arguments. A program without a slash is searched in the PATH of
-	// the command's environment. A relative path with a slash is relative to Dir.
-	Args []string
-	// Unit is a systemd service that runs instead of Args. Dir and User then apply only to the checks and the login.
-	Unit string
+	config.App
+
 	// Kind is the kind of Unit for which the node has prepared. A oneshot unit needs a Cleanup with this Unit.
-	Kind UnitKind
-	// Compose is the file of a Docker Compose project. Unit is then APP.compose.
-	Compose string
-	// VolumeDir and Restart are the app's keys volume_dir and restart. Only a Compose project needs them.
-	VolumeDir string
-	Restart   policy.Restart
+	Kind unit.Kind
 	// Routine lets Examine use answers of the last minute. It has no effect on a start.
 	Routine bool
-
-	Env         map[string]string // added to the node's environment
-	Dir         string            // empty: the node's working directory
-	User        User
-	Checks      policy.Checks
-	StopSignal  syscall.Signal // sent to the whole process group; 0 means SIGTERM
-	StopTimeout time.Duration  // from the stop signal to SIGKILL; 0 kills at once
-	OwnStopTime bool           // a planned stop of Unit takes as long as systemd allows, not StopTimeout
 }
 
-// Check returns an error if the user, the working directory, the program or its interpreter is
-// missing now.
-func (c Command) Check() error {
-	_, err := c.Examine(false)
-	return err
+// SideCommand returns another program of an app, such as a check or a cleanup. It has the app's user, directory
+// and environment, and nothing else.
+func SideCommand(app config.App, args []string) Command {
+	return Command{App: config.App{Command: args, Env: app.Env, Dir: app.Dir, User: app.User, Group: app.Group}}
 }
+
+func (c Command) user() User { return UserOf(c.App) }
 
 // checkProgram returns an error if the working directory, the program or its interpreter is missing now.
 func (c Command) checkProgram(id identity) error {
@@ -109,7 +97,7 @@ type execCall struct {
 // resolve finds the program and builds the environment. It looks for common mistakes before a process
 // starts, so that their errors are clear.
 func (c Command) resolve(s run.Start, login NATS, id identity) (execCall, error) {
-	if len(c.Args) == 0 || c.Args[0] == "" {
+	if len(c.Command) == 0 || c.Command[0] == "" {
 		return execCall{}, ErrNoCommand
 	}
 	if c.Dir != "" {
@@ -118,7 +106,7 @@ func (c Command) resolve(s run.Start, login NATS, id identity) (execCall, error)
 		}
 	}
 	env := c.environment(append(os.Environ(), id.env...), s, login)
-	call := execCall{Args: c.Args, Dir: c.Dir, Env: env.list()}
+	call := execCall{Args: c.Command, Dir: c.Dir, Env: env.list()}
 	if os.Geteuid() == 0 {
 		call.IDs = id.ids
 	}
@@ -126,8 +114,8 @@ func (c Command) resolve(s run.Start, login NATS, id identity) (execCall, error)
 		return execCall{}, fmt.Errorf("command: an argument or a variable has a zero byte: %w", syscall.EINVAL)
 	}
 	var err error
-	call.Path, err = lookPath(c.Args[0], c.Dir, env["PATH"])
-	if name := checkup.ProgramName(c.Args); err != nil && name != c.Args[0] { // everybody may read this error, and the rest may be a password
+	call.Path, err = lookPath(c.Command[0], c.Dir, env["PATH"])
+	if name := checkup.ProgramName(c.Command); err != nil && name != c.Command[0] { // everybody may read this error, and the rest may be a password
 		for errors.Unwrap(err) != nil {
 			err = errors.Unwrap(err)
 		}

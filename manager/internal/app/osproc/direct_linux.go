@@ -25,7 +25,7 @@ var helpersOnlyUntil atomic.Int64 // a samehost.Boottime
 
 // startInCgroup returns nil if a helper must start the command. After a failure, that helper names the cause.
 func (r *Runner) startInCgroup(i *run.Instance, s run.Start, call execCall) (c *child, forget func()) {
-	if !r.Command.body().allowsShortcuts() || len(call.IDs) > 0 || r.Limits.Limits != (policy.Limits{}) || int64(samehost.Boottime()) < helpersOnlyUntil.Load() {
+	if !r.Command.body().allowsShortcuts() || len(call.IDs) > 0 || r.Command.Limits != (policy.Limits{}) || int64(samehost.Boottime()) < helpersOnlyUntil.Load() {
 		return nil, nil
 	}
 	if samehost.AwaitDiskOrUndo(i.Ending(), math.MaxInt64, call.openFiles, func() {}) != nil {

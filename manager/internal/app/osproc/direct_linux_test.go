@@ -46,7 +46,7 @@ func TestCommandCanNotTellWhoForkedIt(t *testing.T) {
 		set -- $(cat /proc/$$/stat); echo $(($1-$5)) $(($1-$6)); echo up >/dev/stderr`
 	byHelper, byNode := shell(script), withCgroups(t, shell(script), newID())
 	for _, r := range []*rig{byHelper, byNode} {
-		r.Command.Dir, r.Command.Args[2] = "/", "exec >&2; "+script
+		r.Command.Dir, r.Command.Command[2] = "/", "exec >&2; "+script
 		_, _ = unix.FcntlInt(uintptr(inherited), unix.F_SETFD, 0)
 		if e := r.run(t).Result(); !e.Normal || !r.groups.empty() {
 			t.Fatalf("%+v, groups %v", e, r.groups.live)
@@ -65,7 +65,7 @@ func TestNodeDoesNotForkForAnotherUser(t *testing.T) {
 		t.Skip("SKIPPED: needs root")
 	}
 	r := withCgroups(t, shell("true"), newID())
-	r.Command.Dir, r.Command.User.Name = "/", "nobody"
+	r.Command.Dir, r.Command.User = "/", "nobody"
 	if e := r.run(t).Result(); !e.Normal || len(r.groups.all) != 1 || r.groups.all[0].PGID == samehost.NoPGID {
 		t.Errorf("%+v, groups %+v", e, r.groups.all)
 	}

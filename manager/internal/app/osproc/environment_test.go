@@ -7,6 +7,7 @@ import (
 
 	"github.com/regent/regent/manager/internal/app/run"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/config"
 )
 
 func TestEnvOmitsSecretsAndLaterSourcesWin(t *testing.T) {
@@ -16,7 +17,7 @@ func TestEnvOmitsSecretsAndLaterSourcesWin(t *testing.T) {
 		"NATS_CREDS=/creds", "NATS_NKEY=x", "NATS_USER=x", "NATS_PASSWORD=x", "NATS_TOKEN=x", "NATS_KEY=x", "NATS_CERT=x",
 		"NATS_CONTEXT=x", "NATS_SEED=x", "NATS_JWT=x", "NATS_URL=nats://u:p@host:4222", "NOTIFY_SOCKET=/run/x",
 	}
-	c := Command{Dir: "/srv", Env: map[string]string{"KEY": "value", "HOME": "/srv/home", "REGENT_COOKIE_X": "secret", "REGENT_EPOCH": "999", "NATS_CREDS": "/the/apps/own"}}
+	c := Command{App: config.App{Dir: "/srv", Env: map[string]string{"KEY": "value", "HOME": "/srv/home", "REGENT_COOKIE_X": "secret", "REGENT_EPOCH": "999", "NATS_CREDS": "/the/apps/own"}}}
 	s := run.Start{
 		App: "myapp", Node: "n1@h", Cluster: "default", Session: "uuid", Epoch: 18446744073709551615,
 		StartType: policy.StartTakeover, From: "n2@h", Args: json.RawMessage("{\n \"a\": [1, 2]\n}"),

@@ -75,7 +75,7 @@ func (f programFreezer) freezeGroup(ctx context.Context) error {
 }
 
 func (b unitBody) freezer(*child, bool) run.Freezer {
-	if b.Kind != DaemonUnit || !systemdHasFreezer() {
+	if b.Kind != unit.Daemon || !systemdHasFreezer() {
 		return nil
 	}
 	return unitFreezer{cgroup.Slice(samehost.Unit(b.Unit).Cgroup()), b.Unit}

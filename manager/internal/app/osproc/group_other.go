@@ -4,8 +4,8 @@ package osproc
 
 import "syscall"
 
-// Signal always returns SIGKILL, because every stop is a kill on this system.
-func Signal(string) syscall.Signal { return syscall.SIGKILL }
+// signalNamed always returns SIGKILL, because every stop is a kill on this system.
+func signalNamed(string) syscall.Signal { return syscall.SIGKILL }
 
 // signalGroup kills the first process. The processes that it has started are not known.
 func (c *child) signalGroup(syscall.Signal) bool { return c.process.Kill() == nil }

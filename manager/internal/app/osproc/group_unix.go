@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Signal returns the signal with this name, without SIG, or 0 if there is none.
-func Signal(name string) syscall.Signal { return unix.SignalNum("SIG" + name) }
+// signalNamed returns the signal with this name, without SIG, or 0 if there is none.
+func signalNamed(name string) syscall.Signal { return unix.SignalNum("SIG" + name) }
 
 // signalGroup reports whether the signal has reached a process.
 func (c *child) signalGroup(sig syscall.Signal) bool {

@@ -13,9 +13,9 @@ func (idle Idle) Start(s run.Start) *run.Instance {
 	if r.OnStart != nil {
 		r.OnStart(s)
 	}
-	return run.Launch(r.Command.StopTimeout, func(i *run.Instance) (run.Result, error) {
+	return run.Launch(r.Command.Stop.Timeout, func(i *run.Instance) (run.Result, error) {
 		defer r.Excerpts.keepExit(i, s, run.Result{})
-		id, err := unlessEnded(i.Ending(), r.Command.User.lookup)
+		id, err := unlessEnded(i.Ending(), r.Command.user().lookup)
 		if err != nil {
 			return run.Result{}, err
 		}

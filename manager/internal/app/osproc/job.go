@@ -17,7 +17,7 @@ func (r *Runner) awaitLeftovers(i *run.Instance, c *child) (unfinished bool) {
 		return false
 	}
 	exited := time.Now()
-	every := min(time.Second, r.Command.StopTimeout/2)
+	every := min(time.Second, r.Command.Stop.Timeout/2)
 	verdict, looked := procinfo.Work, time.Time{}
 	var before []procinfo.Leftover
 	waitWhile(func() bool {
@@ -33,7 +33,7 @@ func (r *Runner) awaitLeftovers(i *run.Instance, c *child) (unfinished bool) {
 		if outside { // the verdict has not seen those processes
 			verdict = procinfo.Work
 		}
-		return i.Ending().Err() == nil && verdict != procinfo.IdleAgents && time.Since(exited) < r.Command.StopTimeout
+		return i.Ending().Err() == nil && verdict != procinfo.IdleAgents && time.Since(exited) < r.Command.Stop.Timeout
 	})
 	return unfinished && verdict == procinfo.Work
 }

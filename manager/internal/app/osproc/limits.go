@@ -21,6 +21,8 @@ type Limits struct {
 	NodeRun policy.Nonce // names the cgroups
 }
 
+func (r *Runner) limits() Limits { return Limits{r.Command.Limits, r.NodeRun} }
+
 // helperLimits are the limits that an exec helper sets itself.
 type helperLimits struct {
 	Files, Tasks int

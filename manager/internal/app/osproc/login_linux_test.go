@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/manager/internal/app/run"
+	"github.com/regent/regent/policy/config"
 )
 
 // withNATS gives each started instance one fake login file, which contains the app's name.
@@ -74,7 +75,7 @@ func TestStartOnHangingDiskIsKilledOrTimesOut(t *testing.T) {
 	for _, kill := range []bool{true, false} {
 		hang := make(chan struct{})
 		r := &Runner{
-			Command: Command{Args: []string{"true"}}, Groups: &fakeGroups{}, Files: t.TempDir(),
+			Command: Command{App: config.App{Command: []string{"true"}}}, Groups: &fakeGroups{}, Files: t.TempDir(),
 			NATS: func(context.Context, run.Start, string) (NATS, error) { <-hang; return NATS{}, nil },
 		}
 		t.Cleanup(func() { close(hang) })

@@ -19,6 +19,7 @@ import (
 	"github.com/regent/regent/manager/internal/app/run"
 	"github.com/regent/regent/manager/local/samehost"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/tests/kit/wait"
 )
 
@@ -80,7 +81,7 @@ const (
 func actAsNode(script string) {
 	r := &Runner{
 		Pool:    NewPool(0, "", noCgroup),
-		Command: Command{Args: []string{"/bin/sh", "-c", script}},
+		Command: Command{App: config.App{Command: []string{"/bin/sh", "-c", script}}},
 		Output:  func(text string, _ bool) { fmt.Println(text) },
 	}
 	if dir := os.Getenv(nodeLists); dir != "" {
@@ -194,7 +195,7 @@ func started(i *run.Instance) error {
 
 func newRig(args ...string) *rig {
 	r := &rig{}
-	r.Command.Args, r.Command.StopTimeout = args, time.Minute
+	r.Command.Command, r.Command.Stop.Timeout = args, time.Minute
 	r.Groups, r.Output = &r.groups, r.output.add
 	r.Excerpts = func(kind policy.ExcerptKind, text string) { r.excerpts.Store(kind, text) }
 	r.Pool = NewPool(0, "", noCgroup)

@@ -43,7 +43,7 @@ func TestNoNotifySocketWithoutANotifyCheck(t *testing.T) {
 // notified starts an app with a notify socket, and returns a function that sends a message in its name.
 func notified(t *testing.T, stopTimeout time.Duration) (*run.Instance, func(string)) {
 	r := shell("trap '' TERM; echo $NOTIFY_SOCKET; exec sleep 1000")
-	r.Files, r.Command.StopTimeout = t.TempDir(), stopTimeout
+	r.Files, r.Command.Stop.Timeout = t.TempDir(), stopTimeout
 	r.Command.Checks.Ready = policy.Check{Notify: true, Interval: 10 * time.Millisecond, Timeout: time.Hour}
 	i := r.run(t)
 	wait.For(t, "the app prints its socket", func() bool { return strings.HasSuffix(r.text(), "\n") })

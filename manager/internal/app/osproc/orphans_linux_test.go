@@ -6,6 +6,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/regent/regent/policy/config"
 )
 
 func TestCleanupLeavesNoProcess(t *testing.T) {
@@ -14,7 +16,7 @@ func TestCleanupLeavesNoProcess(t *testing.T) {
 	const script = `setsid sh -c 'setsid sh -c "echo \$\$ >pid; exec sleep 100" & wait' &
 until [ -s pid ]; do sleep 0.01; done`
 	c := Cleanup{
-		App: "a", Command: Command{Args: []string{"sh", "-c", script}, Dir: dir}, Timeout: time.Minute,
+		App: "a", Command: Command{App: config.App{Command: []string{"sh", "-c", script}, Dir: dir}}, Timeout: time.Minute,
 		GroupsFile: filepath.Join(dir, "groups", "run"),
 		Save:       func(path string, data []byte) error { return os.WriteFile(path, data, 0o600) },
 	}

@@ -25,6 +25,7 @@ import (
 	"github.com/regent/regent/manager/internal/app/run"
 	"github.com/regent/regent/manager/local/samehost"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/kit/wait"
 )
@@ -112,20 +113,20 @@ func TestFailedStartHasAReadableError(t *testing.T) {
 		says string
 	}{
 		{"empty", Command{}, ErrNoCommand, ""},
-		{"empty name", Command{Args: []string{""}}, ErrNoCommand, ""},
-		{"missing", Command{Args: []string{dir + "/none"}}, fs.ErrNotExist, dir + "/none"},
-		{"not in PATH", Command{Args: []string{"no-such-command"}}, fs.ErrNotExist, `"no-such-command" is not in PATH: file does not exist`},
-		{"own PATH", Command{Args: []string{"sh"}, Env: map[string]string{"PATH": ".:" + dir}}, fs.ErrNotExist, `"sh" is not in PATH`},
-		{"not executable", Command{Args: []string{plain}}, fs.ErrPermission, plain},
-		{"not executable in PATH", Command{Args: []string{"plain"}, Env: map[string]string{"PATH": dir}}, fs.ErrPermission, plain},
-		{"directory", Command{Args: []string{dir}}, syscall.EISDIR, dir},
-		{"not a program", Command{Args: []string{write("data", "\x01\x02", 0o755)}}, syscall.ENOEXEC, dir + "/data"},
-		{"no interpreter", Command{Args: []string{write("script", "#!/no/such/shell\n", 0o755)}}, fs.ErrNotExist, "interpreter"},
-		{"directory missing", Command{Args: []string{"true"}, Dir: dir + "/none"}, fs.ErrNotExist, dir + "/none"},
-		{"directory is a file", Command{Args: []string{"true"}, Dir: plain}, syscall.ENOTDIR, plain},
-		{"a shell line", Command{Args: []string{"/no/tool --password=x"}}, syscall.ENOENT, `command: "/no/tool…": no such file or directory. There`},
-		{"NUL in an argument", Command{Args: []string{"true", "a\x00"}}, syscall.EINVAL, "zero byte"},
-		{"too long", Command{Args: []string{"true", strings.Repeat("x", 1<<18)}}, syscall.E2BIG, "true"},
+		{"empty name", Command{App: config.App{Command: []string{""}}}, ErrNoCommand, ""},
+		{"missing", Command{App: config.App{Command: []string{dir + "/none"}}}, fs.ErrNotExist, dir + "/none"},
+		{"not in PATH", Command{App: config.App{Command: []string{"no-such-command"}}}, fs.ErrNotExist, `"no-such-command" is not in PATH: file does not exist`},
+		{"own PATH", Command{App: config.App{Command: []string{"sh"}, Env: map[string]string{"PATH": ".:" + dir}}}, fs.ErrNotExist, `"sh" is not in PATH`},
+		{"not executable", Command{App: config.App{Command: []string{plain}}}, fs.ErrPermission, plain},
+		{"not executable in PATH", Command{App: config.App{Command: []string{"plain"}, Env: map[string]string{"PATH": dir}}}, fs.ErrPermission, plain},
+		{"directory", Command{App: config.App{Command: []string{dir}}}, syscall.EISDIR, dir},
+		{"not a program", Command{App: config.App{Command: []string{write("data", "\x01\x02", 0o755)}}}, syscall.ENOEXEC, dir + "/data"},
+		{"no interpreter", Command{App: config.App{Command: []string{write("script", "#!/no/such/shell\n", 0o755)}}}, fs.ErrNotExist, "interpreter"},
+		{"directory missing", Command{App: config.App{Command: []string{"true"}, Dir: dir + "/none"}}, fs.ErrNotExist, dir + "/none"},
+		{"directory is a file", Command{App: config.App{Command: []string{"true"}, Dir: plain}}, syscall.ENOTDIR, plain},
+		{"a shell line", Command{App: config.App{Command: []string{"/no/tool --password=x"}}}, syscall.ENOENT, `command: "/no/tool…": no such file or directory. There`},
+		{"NUL in an argument", Command{App: config.App{Command: []string{"true", "a\x00"}}}, syscall.EINVAL, "zero byte"},
+		{"too long", Command{App: config.App{Command: []string{"true", strings.Repeat("x", 1<<18)}}}, syscall.E2BIG, "true"},
 	} {
 		r := newRig()
 		r.Command = c.cmd
@@ -234,9 +235,9 @@ func TestStopOrKillDuringStartExecutesNothing(t *testing.T) {
 }
 
 func TestStopSendsTheSignalToTheGroup(t *testing.T) {
-	for name, sig := range map[string]syscall.Signal{"TERM": 0, "USR1": syscall.SIGUSR1} {
+	for name, sig := range map[string]string{"TERM": "", "USR1": "USR1"} {
 		r := shell(`trap "echo bye; exit 7" ` + name + `; echo up; while :; do sleep 0.01; done`)
-		r.Command.StopSignal = sig
+		r.Command.Stop.Signal = sig
 		i := r.up(t)
 		i.Stop()
 		i.Stop()
@@ -263,19 +264,19 @@ func TestStopReachesASuspendedProcessGroup(t *testing.T) {
 
 func TestCommandThatIgnoresTheStopIsKilledAfterTheTimeout(t *testing.T) {
 	r := shell(`trap "" TERM; echo up; sleep 1000`)
-	r.Command.StopTimeout = 50 * time.Millisecond
+	r.Command.Stop.Timeout = 50 * time.Millisecond
 	i := r.up(t)
 	asked := time.Now()
 	i.Stop()
 	e := i.Result()
-	if e.Normal || !strings.Contains(e.Reason, run.ErrStopTimeout.Error()) || time.Since(asked) < r.Command.StopTimeout {
+	if e.Normal || !strings.Contains(e.Reason, run.ErrStopTimeout.Error()) || time.Since(asked) < r.Command.Stop.Timeout {
 		t.Errorf("exit %+v after %v", e, time.Since(asked))
 	}
 }
 
 func TestKillEndsTheCommandAtOnce(t *testing.T) {
 	r := shell(`trap "" TERM; echo up; sleep 1000`)
-	r.Command.StopTimeout = time.Hour
+	r.Command.Stop.Timeout = time.Hour
 	i := r.up(t)
 	i.Stop()
 	var wg sync.WaitGroup
@@ -322,7 +323,7 @@ func TestStopWaitsForTheWholeGroup(t *testing.T) {
 
 func TestStopTimeoutCoversTheWholeGroup(t *testing.T) {
 	r := shell(`sh -c 'trap "" TERM; echo $$; echo up; exec sleep 1000' & wait`)
-	r.Command.StopTimeout = 50 * time.Millisecond
+	r.Command.Stop.Timeout = 50 * time.Millisecond
 	i := r.up(t)
 	i.Stop()
 	<-i.Done()
@@ -513,7 +514,7 @@ func BenchmarkStart(b *testing.B) {
 
 func TestSignalNames(t *testing.T) {
 	for name, want := range map[string]syscall.Signal{"TERM": syscall.SIGTERM, "WINCH": syscall.SIGWINCH, "KILL": syscall.SIGKILL, "": 0, "SIGTERM": 0, "9": 0} {
-		if got := Signal(name); got != want {
+		if got := signalNamed(name); got != want {
 			t.Errorf("%q: %v", name, got)
 		}
 	}
@@ -521,7 +522,7 @@ func TestSignalNames(t *testing.T) {
 
 func TestStopWithoutATimeoutKills(t *testing.T) {
 	r := shell(`trap "" TERM; echo up; sleep 1000`)
-	r.Command.StopTimeout = 0
+	r.Command.Stop.Timeout = 0
 	i := r.up(t)
 	i.Stop()
 	if e := i.Result(); e.Normal {

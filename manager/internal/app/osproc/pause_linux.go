@@ -59,7 +59,7 @@ func (b unitBody) lid(i *run.Instance, _ *child) (cgroup.Dir, pauseLimit) {
 		if !async.Closed(i.Started()) {
 			return 0, pause.ErrStarting
 		}
-		if b.Kind != JobUnit && unit.Interruption(b.Unit) != "" {
+		if b.Kind != unit.Job && unit.Interruption(b.Unit) != "" {
 			return 0, errInterrupted
 		}
 		return watchdog.pauseMax(i.Ending())

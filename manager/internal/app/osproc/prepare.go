@@ -56,7 +56,7 @@ func (r *Runner) prepareLogin(ctx context.Context, s run.Start, p *preparation) 
 	if p.hasLogin {
 		return nil
 	}
-	if p.id, err = unlessEnded(ctx, r.Command.User.lookup); err != nil {
+	if p.id, err = unlessEnded(ctx, r.Command.user().lookup); err != nil {
 		return fmt.Errorf("app %q can't start on this node: %w", s.App, err)
 	}
 	if r.NATS != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/regent/regent/manager/internal/app/run"
 	"github.com/regent/regent/manager/internal/resource/compose"
 	"github.com/regent/regent/manager/internal/resource/systemd"
+	"github.com/regent/regent/manager/internal/resource/unit"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/checkup"
 )
@@ -18,39 +19,30 @@ import (
 // projectBody lets Docker run Command.Compose.
 type projectBody struct{ viaStandIn }
 
-// env returns the environment of compose. The containers get all its variables REGENT_*, so it has none of the node's.
-func (b projectBody) env(s run.Start, login NATS) []string {
-	return b.environment(slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "REGENT_") }), s, login).list()
+// composeEnv returns the environment of compose. The containers get all its variables REGENT_*, so it has none of the node's.
+func (c Command) composeEnv(s run.Start, login NATS) []string {
+	return c.environment(slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "REGENT_") }), s, login).list()
 }
 
-// idleEnv returns the environment outside of an instance. The file may require the variables of one, so they get placeholders.
-func (b projectBody) idleEnv() []string {
+// Project returns the Compose project outside of an instance. Its file may require the variables of one, so they get placeholders.
+func (c Command) Project() compose.App {
 	const none = "none"
-	app, _, _ := strings.Cut(b.Unit, ".")
+	app, _, _ := strings.Cut(c.Unit, ".")
 	s := run.Start{App: policy.App(app), Node: none, Cluster: none, Session: none, StartType: policy.StartNormal}
-	return b.env(s, NATS{none, none, compose.NoFile, compose.NoFile, compose.NoFile, compose.NoFile})
-}
-
-// idle returns the project outside of an instance.
-func (b projectBody) idle() compose.App {
-	return compose.NewApp(b.Unit, b.Compose, b.VolumeDir, b.idleEnv())
+	env := c.composeEnv(s, NATS{none, none, compose.NoFile, compose.NoFile, compose.NoFile, compose.NoFile})
+	p := compose.NewApp(c.Unit, c.Compose, c.VolumeDir, env)
+	if c.Routine {
+		return p.Routine()
+	}
+	return p
 }
 
 func (b projectBody) examine(_ identity, hurry bool) (checkup.Fault, error) {
-	if b.Routine {
-		return badUnitIf(b.idle().Routine().Check(hurry))
-	}
-	return badUnitIf(b.idle().Check(hurry))
+	return badUnitIf(b.Project().Check(hurry))
 }
 
 func (b projectBody) call(s run.Start, login NATS, _ identity) (execCall, error) {
-	return execCall{
-		Env: b.env(s, login),
-		StandIn: compose.StandIn{
-			Name: b.Unit, File: b.Compose, VolumeDir: b.VolumeDir, Restart: b.Restart, StopTimeout: b.StopTimeout, OwnTime: b.OwnStopTime,
-			StartTimeout: b.Checks.StartTimeout, OwnReady: b.Checks.Ready.IsSet(), OwnHealth: b.Checks.Health.IsSet(),
-		},
-	}, systemd.CheckMachine()
+	return execCall{Env: b.composeEnv(s, login), StandIn: compose.StandIn{App: b.App}}, systemd.CheckMachine()
 }
 
 // awaitsServices reports whether the containers say when the start is complete.
@@ -105,9 +97,9 @@ func (b projectBody) start(i *run.Instance, c *child, call execCall, detach func
 	return b.startStandIn(i, c, call, func() string { return compose.Stopping }, func() string { return compose.Interruption(b.Unit) })
 }
 
-func (b projectBody) keep(ctx context.Context, k UnitKeeper) {
-	b.idle().Keep(ctx, compose.Keeper{StopTimeout: k.StopTimeout, OwnTime: k.OwnTime, Log: k.Log, Remark: k.Remark})
+func (b projectBody) keep(ctx context.Context, k unit.Keeper) {
+	b.Project().Keep(ctx, compose.Keeper{App: k.App, Log: k.Log, Remark: k.Remark})
 }
 
-func (b projectBody) mayRun() bool                       { return b.idle().MayRun() }
+func (b projectBody) mayRun() bool                       { return b.Project().MayRun() }
 func (projectBody) stopError(end *os.ProcessState) error { return compose.StopError(end.ExitCode()) }

@@ -32,15 +32,16 @@ import (
 	"github.com/regent/regent/manager/internal/app/pause"
 	"github.com/regent/regent/manager/internal/app/run"
 	"github.com/regent/regent/manager/local/samehost"
+	"github.com/regent/regent/policy"
 )
 
 // Runner starts instances of one command. It implements run.Runner.
 type Runner struct {
 	Command Command
-	Limits  Limits
-	Groups  Groups      // required
-	Pool    *Pool       // required
-	Cleanup run.Cleanup // may be nil
+	NodeRun policy.Nonce // names the cgroups for the limits
+	Groups  Groups       // required
+	Pool    *Pool        // required
+	Cleanup run.Cleanup  // may be nil
 	// ArrangeFirst says that Cleanup.Arrange may bring the program or its directory, as a mount does.
 	ArrangeFirst bool
 	// Files is the absolute path of a directory. Each instance gets a directory for its login there.
@@ -86,7 +87,7 @@ func (r *Runner) Start(s run.Start) *run.Instance {
 	if r.OnStart != nil {
 		r.OnStart(s)
 	}
-	return run.Launch(r.Command.StopTimeout, func(i *run.Instance) (run.Result, error) {
+	return run.Launch(r.Command.Stop.Timeout, func(i *run.Instance) (run.Result, error) {
 		exit, err := r.runToEnd(i, s)
 		r.Excerpts.keepExit(i, s, exit)
 		return exit, err
@@ -154,7 +155,7 @@ func (r *Runner) supervise(i *run.Instance, s run.Start, c *child, call execCall
 			exit.LastLines = c.lastLines()
 		}
 	}()
-	c.limiter = samehost.NewLimiter(r.Limits.Limits, r.Limits.NodeRun, c.group.Cgroup)
+	c.limiter = samehost.NewLimiter(r.Command.Limits, r.NodeRun, c.group.Cgroup)
 	defer c.limiter.Remove()
 	defer r.Groups.Remove(c.group)
 	defer b.followLogins(i, c)()
@@ -179,7 +180,7 @@ func (r *Runner) supervise(i *run.Instance, s run.Start, c *child, call execCall
 	unfinished := !s.Due.IsZero() && r.awaitLeftovers(i, c)
 	stopped := i.Ending().Err() != nil
 	if stopped {
-		c.signalStop(cmp.Or(r.Command.StopSignal, syscall.SIGTERM), call)
+		c.signalStop(cmp.Or(signalNamed(r.Command.Stop.Signal), syscall.SIGTERM), call)
 		<-c.exited
 	}
 	ran, left := time.Since(began), !stopped && (unfinished || s.Due.IsZero() && b.leftProcesses(c))
@@ -192,9 +193,9 @@ func (r *Runner) supervise(i *run.Instance, s run.Start, c *child, call execCall
 	case stopped && b.stopError(state) != nil:
 		return run.Result{Started: true, Reason: "killed: " + b.stopError(state).Error(), StopErr: b.stopError(state)}, nil
 	case stopped:
-		return r.Limits.explain(c, run.Result{Started: true, Normal: true, Reason: "stopped: " + state.String()}), nil
+		return r.limits().explain(c, run.Result{Started: true, Normal: true, Reason: "stopped: " + state.String()}), nil
 	default:
-		return r.Limits.explain(c, c.exitOf(state, ran, left, r.Command.isDaemonUnit())), nil
+		return r.limits().explain(c, c.exitOf(state, ran, left, r.Command.isDaemonUnit())), nil
 	}
 }
 
@@ -204,7 +205,7 @@ func (r *Runner) startBody(i *run.Instance, b body, c *child, call execCall) err
 	if err := cmp.Or(r.record(i.Ending(), c), i.Ending().Err()); err != nil {
 		return err
 	}
-	if err := r.Limits.apply(c, &call); err != nil {
+	if err := r.limits().apply(c, &call); err != nil {
 		return err
 	}
 	return b.start(i, c, call, detach)

@@ -7,6 +7,8 @@ import (
 	"os/user"
 	"path/filepath"
 	"strconv"
+
+	"github.com/regent/regent/policy/config"
 )
 
 // User says which user a command runs as. The zero value is the user of this process.
@@ -14,6 +16,9 @@ type User struct {
 	Name  string // empty: the user of this process
 	Group string // empty: the main group of the user
 }
+
+// UserOf returns the user of an app's programs.
+func UserOf(app config.App) User { return User{Name: app.User, Group: app.Group} }
 
 // ErrNotRoot means that only root can start a command as another user.
 var ErrNotRoot = errors.New("only a node that runs as root can start a command as another user")

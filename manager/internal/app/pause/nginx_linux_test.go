@@ -21,6 +21,7 @@ import (
 
 	"github.com/regent/regent/manager/internal/app/osproc"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/tests/kit/scope"
 )
 
@@ -53,7 +54,7 @@ func TestNginxLosesNoByteInAThousandPauses(t *testing.T) {
 		t.Fatal(err)
 	}
 	check := policy.Check{HTTP: "http://" + address + "/health", Interval: 10 * time.Millisecond, Timeout: time.Minute, Retries: 1}
-	a := start(t, dir, osproc.Command{Args: []string{nginx, "-p", dir, "-c", "conf", "-e", "errors"}, Checks: policy.Checks{Ready: check, Health: check}})
+	a := start(t, dir, osproc.Command{App: config.App{Command: []string{nginx, "-p", dir, "-c", "conf", "-e", "errors"}, Checks: policy.Checks{Ready: check, Health: check}}})
 
 	var clients sync.WaitGroup
 	var rounds atomic.Int64

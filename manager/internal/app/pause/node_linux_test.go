@@ -24,6 +24,7 @@ import (
 	"github.com/regent/regent/manager/internal/fence/warden"
 	"github.com/regent/regent/manager/local/samehost"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/fence/proof"
 	"github.com/regent/regent/tests/kit/leftover"
 	"github.com/regent/regent/tests/kit/wait"
@@ -97,7 +98,7 @@ func launch(dir string, c osproc.Command) (*app, error) {
 			return a.warden.NewCgroup()
 		}
 	})
-	c.Dir, c.StopTimeout = dir, time.Minute
+	c.Dir, c.Stop.Timeout = dir, time.Minute
 	r := &osproc.Runner{Command: c, Groups: a.warden, Pool: pool, Cleanup: wantsPauses{}, Files: dir}
 	a.Instance = r.Start(run.Start{App: "a", Session: "s"})
 	a.Control = pause.Of(a.Ending())
@@ -131,8 +132,8 @@ func start(t *testing.T, dir string, c osproc.Command) *app {
 }
 
 // writer has a child in a session of its own, which writes to a file all the time.
-var writer = osproc.Command{Args: []string{"sh", "-c",
-	`trap 'echo >stopped; exit' TERM; setsid sh -c 'while :; do echo >>notes; sleep 0.002; done' & wait`}}
+var writer = osproc.Command{App: config.App{Command: []string{"sh", "-c",
+	`trap 'echo >stopped; exit' TERM; setsid sh -c 'while :; do echo >>notes; sleep 0.002; done' & wait`}}}
 
 func startWriter(t *testing.T, checks policy.Checks) *app {
 	t.Helper()

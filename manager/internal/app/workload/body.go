@@ -143,16 +143,13 @@ func (b none) runner(s *site) run.Runner {
 
 // process says how the app's command, unit or project starts and stops.
 func (d Definition) process() osproc.Command {
-	c := d.program(d.Command)
-	c.Unit, c.Compose, c.Checks = d.Unit, d.Compose, d.Checks
-	c.VolumeDir, c.Restart, c.Routine = d.VolumeDir, d.Restart, d.Routine
-	c.StopSignal, c.StopTimeout, c.OwnStopTime = osproc.Signal(d.Stop.Signal), d.Stop.Timeout, d.HasOwnStopTime()
+	c := osproc.Command{App: d.App, Routine: d.Routine}
 	if d.Schedule.IsSet() {
-		c.Kind = osproc.JobUnit
+		c.Kind = systemdunit.Job
 	} else if d.IsOneshot() {
-		c.Kind = osproc.OneshotUnit
+		c.Kind = systemdunit.Oneshot
 	} else if d.NodeRun != "" {
-		c.Kind = osproc.DaemonUnit
+		c.Kind = systemdunit.Daemon
 	}
 	return c
 }

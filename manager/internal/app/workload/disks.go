@@ -49,7 +49,7 @@ func (d disks) Take(h Host, i *run.Instance, s run.Start) (func() error, error) 
 
 func (d disks) on(h Host) mount.Disks {
 	return mount.Disks{
-		App: d.Name, Mounts: d.Mounts, GroupsFile: h.Guard.Groups.Path(), Deadline: h.Deadline, StopTimeout: d.Stop.Timeout, Log: h.Log,
+		App: d.App, GroupsFile: h.Guard.Groups.Path(), Deadline: h.Deadline, Log: h.Log,
 		Remark: func(kind status.RemarkKind, text string) {
 			h.Remark(machine.Remarked{App: d.Name, Kind: kind, Text: text})
 		},

@@ -92,10 +92,10 @@ func unusableIf(err error, key, name string) Problems {
 
 // program returns a command with the app's user, directory and environment.
 func (d Definition) program(args []string) osproc.Command {
-	return osproc.Command{Args: args, Env: d.Env, Dir: d.Dir, User: d.user()}
+	return osproc.SideCommand(d.App, args)
 }
 
-func (d Definition) user() osproc.User { return osproc.User{Name: d.User, Group: d.Group} }
+func (d Definition) user() osproc.User { return osproc.UserOf(d.App) }
 
 // programProblems examines the program of a check or a cleanup, if there is one.
 func (d Definition) programProblems(key string, args []string) Problems {
@@ -112,11 +112,11 @@ func (d Definition) programProblems(key string, args []string) Problems {
 // examineProgram goes on without a user or a directory that is missing, to find what else the command lacks.
 func (d Definition) examineProgram(key string, c osproc.Command) Problems {
 	fault, err := c.Examine(d.Hurry)
-	found := problemIf(err, key, checkup.ProgramName(c.Args), fault)
+	found := problemIf(err, key, checkup.ProgramName(c.Command), fault)
 	switch {
-	case fault == checkup.NoUser && c.User != osproc.User{}:
-		c.User = osproc.User{}
-	case fault == checkup.NoDirectory && !d.mayComeWithDir(c.Args[0]):
+	case fault == checkup.NoUser && c.User+c.Group != "":
+		c.User, c.Group = "", ""
+	case fault == checkup.NoDirectory && !d.mayComeWithDir(c.Command[0]):
 		c.Dir = ""
 	default:
 		return found

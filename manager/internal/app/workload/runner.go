@@ -129,10 +129,9 @@ const poolSize = 2
 
 func (s *site) processRunner(c osproc.Command) *osproc.Runner {
 	s.Pool.Grow(poolSize)
-	r := &osproc.Runner{Command: c, Groups: s.Guard.Recorder(), Pool: s.Pool, Files: s.Files, Cleanup: s}
+	r := &osproc.Runner{Command: c, NodeRun: s.Guard.ID, Groups: s.Guard.Recorder(), Pool: s.Pool, Files: s.Files, Cleanup: s}
 	r.ArrangeFirst = len(s.def.Mounts) > 0
-	r.Limits = osproc.Limits{Limits: s.def.Limits, NodeRun: s.Guard.ID}
-	if c.User != (osproc.User{}) {
+	if s.def.user() != (osproc.User{}) {
 		r.Files = s.OtherFiles
 	}
 	output := s.Logs.Open(s.def.Name, s.def.Logs)
@@ -146,9 +145,9 @@ func (s *site) withLogin(r *osproc.Runner) *osproc.Runner {
 	if s.Logins != nil && !s.def.NoLogin {
 		r.NATS = func(ctx context.Context, start run.Start, dir string) (osproc.NATS, error) {
 			if s.def.Compose != "" {
-				return s.Logins.ForContainers(ctx, start, dir, r.Command.User)
+				return s.Logins.ForContainers(ctx, start, dir, s.def.user())
 			}
-			return s.Logins.ForCommand(ctx, start, dir, r.Command.User)
+			return s.Logins.ForCommand(ctx, start, dir, s.def.user())
 		}
 	}
 	return r

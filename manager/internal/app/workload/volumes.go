@@ -154,11 +154,4 @@ func (d Definition) projectFingerprints() standby.Fingerprints {
 }
 
 // project returns the Compose project outside of an instance.
-func (d Definition) project() compose.App {
-	c := d.process()
-	p := compose.NewApp(c.Unit, c.Compose, c.VolumeDir, c.IdleEnv())
-	if d.Routine {
-		return p.Routine()
-	}
-	return p
-}
+func (d Definition) project() compose.App { return d.process().Project() }

@@ -13,10 +13,9 @@ package compose
 import (
 	"log/slog"
 	"strings"
-	"time"
 
 	"github.com/regent/regent/manager/local/samehost"
-	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -38,22 +37,14 @@ func NewApp(name, file, volumeDir string, env []string) App {
 
 // Keeper says how the node stops the containers that run without regent.
 type Keeper struct {
-	StopTimeout time.Duration
-	OwnTime     bool // a container gets its stop_grace_period, not StopTimeout
-	Log         *slog.Logger
-	Remark      func(kind status.RemarkKind, text string) // an empty text withdraws the remark
+	App    config.App
+	Log    *slog.Logger
+	Remark func(kind status.RemarkKind, text string) // an empty text withdraws the remark
 }
 
-// StandIn has the settings of the process that stands in for one instance of a project. The node sends them to that process.
-type StandIn struct {
-	Name, File, VolumeDir string
-	StopTimeout           time.Duration
-	OwnTime               bool // see Keeper
-
-	Restart             policy.Restart
-	StartTimeout        time.Duration // 0: not set
-	OwnReady, OwnHealth bool          // the app has these checks
-}
+// StandIn has the settings of the process that stands in for one instance of a project. The node sends them to that process,
+// so only the exported fields arrive.
+type StandIn struct{ config.App }
 
 // Stopping says for people what a stop in the project's own time waits for.
 const Stopping = "the containers are stopping, each for up to its stop_grace_period"

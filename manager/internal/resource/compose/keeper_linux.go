@@ -189,7 +189,7 @@ func (p App) take(ctx context.Context, k Keeper, s sight) error {
 
 func (s sight) stopStrays(ctx context.Context, k Keeper) (err error) {
 	running := s.where(s.runsAstray)
-	ctx, cancel := context.WithTimeout(ctx, stopTime(running)+time.Duration(len(running))*k.StopTimeout)
+	ctx, cancel := context.WithTimeout(ctx, stopTime(running)+time.Duration(len(running))*k.App.Stop.Timeout)
 	defer cancel()
 	for _, c := range s.where(s.isStray) {
 		err = cmp.Or(err, s.daemon.ForbidRestart(ctx, c))
@@ -200,8 +200,8 @@ func (s sight) stopStrays(ctx context.Context, k Keeper) (err error) {
 	k.Remark(status.RemarkAdopting, "its containers are stopping. They were started without regent")
 	k.Log.Warn("containers of the project run without regent: the node stops them. If the app runs too, they are a second instance")
 	return cmp.Or(InStopOrder(running, func(c Container) error {
-		grace := k.StopTimeout
-		if k.OwnTime {
+		grace := k.App.Stop.Timeout
+		if k.App.HasOwnStopTime() {
 			grace = c.Grace()
 		}
 		err := s.daemon.Stop(ctx, c, grace)

@@ -140,7 +140,7 @@ func (ms *members) fail(m *member, e containerEnd, now time.Time) (remedy, time.
 			s.age, s.sufficed = age, m.steadyFrom.After(other.State.StartedAt)
 			s.settled = other.phase != running || other.State.Health.Status == "healthy"
 		}
-		return own != its && s.mayBeAwaited(ms.StartTimeout)
+		return own != its && s.mayBeAwaited(ms.Checks.StartTimeout)
 	})
 	return m.crashes.count(e, ms.model.restartRule(m.Labels.Service), crashLimit{ms.Restart.Max, ms.Restart.Within, ms.Restart.Backoff}, waits)
 }
@@ -161,9 +161,9 @@ func (ms *members) stranded(now time.Time) error {
 // isIll reports whether the container's healthcheck ends the app.
 func (ms *members) isIll(m *member, now time.Time) bool {
 	return m.phase == running && !m.illSince.IsZero() && m.isChecked() && illness{
-		ownReady: ms.OwnReady, ownHealth: ms.OwnHealth, passed: m.purpose.passed, relapse: ms.relapse == m.Labels.Service, lasted: now.Sub(m.illSince),
+		ownReady: ms.Checks.Ready.IsSet(), ownHealth: ms.Checks.Health.IsSet(), passed: m.purpose.passed, relapse: ms.relapse == m.Labels.Service, lasted: now.Sub(m.illSince),
 		recovers: slices.ContainsFunc(ms.all, func(other *member) bool {
-			return (other == m || ms.model.dependsOn(m.Labels.Service, other.Labels.Service)) && other.recovers(now, ms.StartTimeout)
+			return (other == m || ms.model.dependsOn(m.Labels.Service, other.Labels.Service)) && other.recovers(now, ms.Checks.StartTimeout)
 		}),
 	}.endsApp()
 }
@@ -171,7 +171,7 @@ func (ms *members) isIll(m *member, now time.Time) bool {
 // isRestlessSidecar reports whether nothing is known to need the container, and it restarts so often that the app's own health
 // check might never reach a verdict. The files alone can't tell a sidecar from a database that no depends_on names.
 func (ms *members) isRestlessSidecar(m *member, now time.Time) bool {
-	return ms.model.maybeSidecar(m.Labels.Service) && now.Sub(m.failedAt[0]) < 2*max(ms.StartTimeout, waitForNeeded)
+	return ms.model.maybeSidecar(m.Labels.Service) && now.Sub(m.failedAt[0]) < 2*max(ms.Checks.StartTimeout, waitForNeeded)
 }
 
 // isSteady reports whether the container has been running for a while, and nothing about it is in doubt.
@@ -220,14 +220,14 @@ func (ms *members) report(now time.Time, runs func(Container) bool) (r Report) {
 			awaited, r.AllRun = "the service "+name+" does not run", false
 		case m.lacksPass():
 			awaited = "the service " + name + " has not passed its healthcheck"
-			if m.purpose.passed && !m.passedAt.Equal(m.State.StartedAt) && !ms.OwnHealth { // after a restart
+			if m.purpose.passed && !m.passedAt.Equal(m.State.StartedAt) && !ms.Checks.Health.IsSet() { // after a restart
 				r.Down = cmp.Or(r.Down, awaited+" since its restart")
 			}
 		}
 		r.Awaited = cmp.Or(r.Awaited, m.downText(now), awaited)
 		if ms.isIll(m, now) {
 			r.Unhealthy = cmp.Or(r.Unhealthy, m.Labels.Service)
-		} else if m.purpose.passed && !m.illSince.IsZero() && !ms.OwnHealth { // excused, but not well
+		} else if m.purpose.passed && !m.illSince.IsZero() && !ms.Checks.Health.IsSet() { // excused, but not well
 			r.Down = cmp.Or(r.Down, "the service "+name+" is unhealthy")
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/config"
 )
 
 // scene is an instance in virtual time, all of whose services have just started.
@@ -12,6 +13,10 @@ type scene struct {
 	members
 	now time.Time
 }
+
+var ownCheck = policy.Check{TCP: ":80"}
+
+func withChecks(c policy.Checks) StandIn { return StandIn{config.App{Checks: c}} }
 
 func newScene(t *testing.T, services string, in StandIn, last Report) *scene {
 	m, s := modelOf(t, "services: {"+services+"}"), &scene{now: time.Unix(1e9, 0)}
@@ -72,7 +77,7 @@ func TestHowLongAServiceMayWaitByRestarting(t *testing.T) {
 		{name: "for its database", services: needsB, want: 5 * time.Minute},
 		{name: "through a third service", services: needsB[:len(needsB)-1] + ", depends_on: {c: {}}}, c: {}", want: 5 * time.Minute,
 			before: func(s *scene) { s.all[1].State.Health.Status = "healthy" }},
-		{name: "with a start_timeout", services: needsB, in: StandIn{StartTimeout: 20 * time.Minute}, want: 20 * time.Minute},
+		{name: "with a start_timeout", services: needsB, in: withChecks(policy.Checks{StartTimeout: 20 * time.Minute}), want: 20 * time.Minute},
 		{name: "without depends_on", services: "a: {restart: always}, b: {}", want: time.Minute},
 		{name: "not for its own client", services: "a: {restart: always}, b: {depends_on: {a: {}}}"},
 		{name: "not for a healthy database", services: needsB, before: func(s *scene) { s.all[1].State.Health.Status = "healthy" }},
@@ -128,8 +133,8 @@ func TestWhenAHealthcheckEndsTheApp(t *testing.T) {
 		passed, ends bool
 	}{
 		{name: "it has passed before", passed: true, ends: true},
-		{name: "the app has its own ready", in: StandIn{OwnReady: true}, passed: true, ends: true},
-		{name: "the app has its own health", in: StandIn{OwnHealth: true}, passed: true},
+		{name: "the app has its own ready", in: withChecks(policy.Checks{Ready: ownCheck}), passed: true, ends: true},
+		{name: "the app has its own health", in: withChecks(policy.Checks{Health: ownCheck}), passed: true},
 		{name: "a slow start"},
 		{name: "another service was ill", last: Report{Ready: true, Unhealthy: "sidecar"}},
 		{name: "a restart has not cured it", last: wasIll, ends: true},
@@ -185,7 +190,7 @@ func TestAnExcusedServiceIsNotWell(t *testing.T) {
 	for _, c := range []struct {
 		in     StandIn
 		excuse time.Duration
-	}{{StandIn{}, time.Minute}, {StandIn{StartTimeout: time.Hour}, time.Hour}} {
+	}{{StandIn{}, time.Minute}, {withChecks(policy.Checks{StartTimeout: time.Hour}), time.Hour}} {
 		s := newScene(t, "redis: {restart: always}, shop: {healthcheck: {}, depends_on: {redis: {}}}", c.in, Report{})
 		redis, shop := s.all[0], s.all[1]
 		s.passes(shop)
@@ -197,7 +202,7 @@ func TestAnExcusedServiceIsNotWell(t *testing.T) {
 		if s.now = s.now.Add(time.Second); s.look().Unhealthy != "shop" {
 			t.Errorf("after %v: %+v", c.excuse, s.look())
 		}
-		if s.OwnHealth = true; s.look().Down != "" {
+		if s.Checks.Health = ownCheck; s.look().Down != "" {
 			t.Errorf("a healthcheck pauses the app's own check: %+v", s.look())
 		}
 	}

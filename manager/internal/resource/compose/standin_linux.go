@@ -39,8 +39,8 @@ type instance struct {
 // SIGTERM stops the containers.
 func (in StandIn) Run(env []string, started func(pid int, failure string), ended func(why string)) {
 	ctx := systemd.BecomeStandIn()
-	r := &instance{App: NewApp(in.Name, in.File, in.VolumeDir, env)}
-	if err := r.create(ctx, Keeper{StopTimeout: in.StopTimeout, OwnTime: in.OwnTime, Log: slog.Default(), Remark: func(status.RemarkKind, string) {}}); err != nil {
+	r := &instance{App: NewApp(in.Unit, in.Compose, in.VolumeDir, env)}
+	if err := r.create(ctx, Keeper{App: in.App, Log: slog.Default(), Remark: func(status.RemarkKind, string) {}}); err != nil {
 		started(0, err.Error())
 		os.Exit(1)
 	}
@@ -57,9 +57,9 @@ func (in StandIn) Run(env []string, started func(pid int, failure string), ended
 	r.containers = w.end()
 	end, limit := outcome{failed: ctx.Err() == nil, looped: errors.Is(err, errLoop), ill: errors.Is(err, errIll)}, systemd.Forever // after a stop timeout, the node kills this process
 	if end.failed {
-		_ = os.Remove(systemd.Condition.Of(in.Name))
-		if !in.OwnTime {
-			limit = in.StopTimeout
+		_ = os.Remove(systemd.Condition.Of(in.Unit))
+		if !in.HasOwnStopTime() {
+			limit = in.Stop.Timeout
 		}
 	}
 	end.killed = !r.stop(limit)

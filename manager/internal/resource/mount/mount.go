@@ -17,20 +17,17 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/status"
 )
 
 // Disks are the disks of one app on one node.
 type Disks struct {
-	App         policy.App
-	Mounts      []config.Mount
-	GroupsFile  string               // its directory identifies the node, and its name the node's run
-	Deadline    func() time.Duration // when the node's lease ends, on the clock of samehost.Boottime
-	StopTimeout time.Duration
-	Remark      func(_ status.RemarkKind, trouble string) // an empty text ends the trouble
-	Log         *slog.Logger
+	App        config.App
+	GroupsFile string                                    // its directory identifies the node, and its name the node's run
+	Deadline   func() time.Duration                      // when the node's lease ends, on the clock of samehost.Boottime
+	Remark     func(_ status.RemarkKind, trouble string) // an empty text ends the trouble
+	Log        *slog.Logger
 }
 
 // Needs says how Check examines a disk.

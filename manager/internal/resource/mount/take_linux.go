@@ -92,7 +92,7 @@ func (c *child) revoke() {
 	}
 }
 
-func (d Disks) record() record { return record{GroupsFile: d.GroupsFile, App: d.App} }
+func (d Disks) record() record { return record{GroupsFile: d.GroupsFile, App: d.App.Name} }
 
 // Leftover returns why the app still has a disk here. No instance may run.
 func (d Disks) Leftover() error { return leftover(d.record().path()) }
@@ -176,7 +176,7 @@ func (d Disks) start() (c *child, _ error) {
 func (d Disks) supervise(i *run.Instance, c *child, unmount <-chan struct{}) {
 	defer d.Remark(status.RemarkDiskFull, "")
 	var sent time.Duration
-	next, ending, ticks := order{Mounts: d.Mounts}, i.Ending().Done(), time.Tick(tick)
+	next, ending, ticks := order{Mounts: d.App.Mounts}, i.Ending().Done(), time.Tick(tick)
 	for expired := c.expired; ; {
 		if next.Deadline = d.Deadline() + tick; errors.Is(i.Killed(), run.ErrFenced) {
 			c.revoke()
@@ -209,14 +209,14 @@ func (d Disks) supervise(i *run.Instance, c *child, unmount <-chan struct{}) {
 
 func (d Disks) awaitUnmount(c *child) error {
 	silenced := c.silenced
-	if slices.ContainsFunc(d.Mounts, func(m config.Mount) bool { return m.Timeout > 0 }) { // the lease has time for the unmount
+	if slices.ContainsFunc(d.App.Mounts, func(m config.Mount) bool { return m.Timeout > 0 }) { // the lease has time for the unmount
 		silenced = nil
 	}
 	select {
 	case <-silenced: // the node must confirm a kill in time, so a slow unmount goes on in the background
 		async.ReceiveWithin(context.Background(), c.ended, tick)
 		return nil
-	case <-time.After(max(d.StopTimeout, unmountMin)):
+	case <-time.After(max(d.App.Stop.Timeout, unmountMin)):
 		return errHangs
 	case <-c.ended:
 		if r, _ := readRecord(d.record().path()); r.Failure != "" {

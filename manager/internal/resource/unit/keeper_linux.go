@@ -22,7 +22,7 @@ import (
 
 // Keep keeps the unit stopped unless it runs as an app, until ctx ends. It returns after its first round.
 func (k Keeper) Keep(ctx context.Context) {
-	if err := systemd.Use(ctx, k.Name); err != nil {
+	if err := systemd.Use(ctx, k.Unit); err != nil {
 		k.Log.Error("the node can't manage the unit", "err", err)
 		return
 	}
@@ -34,7 +34,7 @@ func (k Keeper) Keep(ctx context.Context) {
 		if seen != "" && seen == inOrder && time.Since(keptAt) < keepEvery {
 			return
 		}
-		if now, err := MountWarning(ctx, k.Name, systemd.WorkMax); err == nil {
+		if now, err := MountWarning(ctx, k.Unit, systemd.WorkMax); err == nil {
 			if k.Remark(status.RemarkMount, now); now != mounts && now != "" {
 				k.Log.Warn(now)
 			}
@@ -79,17 +79,17 @@ func inTurn(ctx context.Context, round func()) {
 
 // look describes the files of a unit that runs as its app, or that is stopped with its sockets. Otherwise it returns "".
 func (k Keeper) look(ctx context.Context) (seen string) {
-	_ = withService(ctx, k.Name, systemd.WorkMax, func(s service) error {
+	_ = withService(ctx, k.Unit, systemd.WorkMax, func(s service) error {
 		settings, err := s.Settings()
-		if err != nil || !s.stateFrom(settings.All).gated || disk.Missing(dropInOf(k.Name)) || !disk.Missing(bolt.Of(k.Name)) {
+		if err != nil || !s.stateFrom(settings.All).gated || disk.Missing(dropInOf(k.Unit)) || !disk.Missing(bolt.Of(k.Unit)) {
 			return err
 		}
-		runs := !disk.Missing(systemd.Condition.Of(k.Name))
+		runs := !disk.Missing(systemd.Condition.Of(k.Unit))
 		if !runs && !s.restsWithSockets() {
 			return nil
 		}
 		var lastStart unix.Stat_t // a run may begin and end between two looks
-		_ = unix.Stat(systemd.Variables.Of(k.Name), &lastStart)
+		_ = unix.Stat(systemd.Variables.Of(k.Unit), &lastStart)
 		seen = fmt.Sprintln(runs, lastStart.Mtim, settings.Files)
 		return nil
 	})
@@ -109,9 +109,9 @@ func (s service) restsWithSockets() bool {
 }
 
 func (k Keeper) keepOnce(ctx context.Context) error {
-	if closed, err := systemd.Gate.Lock(k.Name, unix.LOCK_SH); err == nil {
+	if closed, err := systemd.Gate.Lock(k.Unit, unix.LOCK_SH); err == nil {
 		defer func() { _ = closed.Close() }()
-		if unused, err := systemd.Variables.Lock(k.Name, unix.LOCK_SH); err == nil {
+		if unused, err := systemd.Variables.Lock(k.Unit, unix.LOCK_SH); err == nil {
 			_ = unused.Close()
 			return k.adopt(ctx)
 		}
@@ -119,40 +119,40 @@ func (k Keeper) keepOnce(ctx context.Context) error {
 	k.Remark(status.RemarkStray, "")
 	k.Remark(status.RemarkAdopting, "")
 	// The app runs or stops. Without the drop-in, systemd could restart the unit after a kill.
-	_ = withService(ctx, k.Name, systemd.WorkMax, func(s service) error { _, err := s.installGate(k.Scheduled); return err })
+	_ = withService(ctx, k.Unit, systemd.WorkMax, func(s service) error { _, err := s.installGate(k.Schedule.IsSet()); return err })
 	return nil
 }
 
 // adopt leaves the unit stopped behind its gate, and ready for a start. The caller has a shared lock of the gate.
 func (k Keeper) adopt(ctx context.Context) (err error) {
 	var before state
-	_ = os.Remove(emptyStartOf(k.Name)) // a killed cleanup leaves it
-	refusal := withService(ctx, k.Name, systemd.WorkMax, func(s service) (err error) { before, err = s.installGate(k.Scheduled); return err })
+	_ = os.Remove(emptyStartOf(k.Unit)) // a killed cleanup leaves it
+	refusal := withService(ctx, k.Unit, systemd.WorkMax, func(s service) (err error) { before, err = s.installGate(k.Schedule.IsSet()); return err })
 	if refusal != nil && !before.gated && before.load != "masked" && before.load != "not-found" { // such a unit may still run
 		return refusal
 	}
-	ran := before.runsOutsideSlice(k.Name) || before.isOneshot() && before.active == "active"
+	ran := before.runsOutsideSlice(k.Unit) || before.isOneshot() && before.active == "active"
 	if ran && before.isOneshot() {
-		_ = os.WriteFile(earlierWork.Of(k.Name), nil, 0o600)
+		_ = os.WriteFile(earlierWork.Of(k.Unit), nil, 0o600)
 	}
 	if ran {
 		logins := before.unmarkedLogins()
 		k.stopEarlierCopy(ctx, before)
-		endLogins(ctx, logins, k.StopTimeout)
+		endLogins(ctx, logins, k.Stop.Timeout)
 	} else if before.active != "inactive" || before.busy || len(before.sockets) > 0 {
-		err = withService(ctx, k.Name, k.StopTimeout, func(s service) error { return s.stopAfterSkip(min(systemd.AnswerMax, k.StopTimeout/2)) })
+		err = withService(ctx, k.Unit, k.Stop.Timeout, func(s service) error { return s.stopAfterSkip(min(systemd.AnswerMax, k.Stop.Timeout/2)) })
 	} else { // skipped starts count for systemd's limit of starts
-		_ = systemd.With(ctx, k.Name, k.StopTimeout, systemd.Conn.ResetFailed)
+		_ = systemd.With(ctx, k.Unit, k.Stop.Timeout, systemd.Conn.ResetFailed)
 	}
 	if err != nil || ran { // with KillMode=process, a stop leaves processes
-		err = withService(ctx, k.Name, systemd.WorkMax, func(s service) error {
+		err = withService(ctx, k.Unit, systemd.WorkMax, func(s service) error {
 			_ = s.Kill() // fails if nothing is left
 			return s.stop()
 		})
 	}
 	if err == nil {
-		samehost.Unit(k.Name).Unseal()
-		Unbolt(k.Name)
+		samehost.Unit(k.Unit).Unseal()
+		Unbolt(k.Unit)
 		err = k.checkEarlierWork(ctx)
 	}
 	if err == nil {
@@ -160,7 +160,7 @@ func (k Keeper) adopt(ctx context.Context) (err error) {
 		k.Remark(status.RemarkAdopting, "")
 	}
 	if refusal == nil && !before.gated {
-		refusal = errNoGate(k.Name)
+		refusal = errNoGate(k.Unit)
 	}
 	return cmp.Or(err, refusal)
 }
@@ -172,18 +172,18 @@ func (st state) runsOutsideSlice(name string) bool {
 
 // stopEarlierCopy stops a unit that ran before it became an app. The caller kills what is left.
 func (k Keeper) stopEarlierCopy(ctx context.Context, st state) {
-	limited, waiting := ctx, Stopping(ctx, k.Name)
-	if !k.OwnTime {
+	limited, waiting := ctx, Stopping(ctx, k.Unit)
+	if !k.HasOwnStopTime() {
 		var cancel context.CancelFunc
-		limited, cancel = context.WithTimeout(ctx, k.StopTimeout)
+		limited, cancel = context.WithTimeout(ctx, k.Stop.Timeout)
 		defer cancel()
-		waiting = fmt.Sprintf("%s is stopping, for up to %v (stop.timeout)", k.Name, k.StopTimeout)
+		waiting = fmt.Sprintf("%s is stopping, for up to %v (stop.timeout)", k.Unit, k.Stop.Timeout)
 	}
 	k.Log.Info("the node waits for a unit that ran before it became an app: " + waiting)
 	k.Remark(status.RemarkAdopting, waiting+". It ran before it became an app")
-	err := stopInOwnTime(limited, k.Name, st)
+	err := stopInOwnTime(limited, k.Unit, st)
 	if errors.Is(err, systemd.ErrSilent) && limited.Err() != nil {
-		err = fmt.Errorf("not stopped within the stop timeout (%v)", k.StopTimeout)
+		err = fmt.Errorf("not stopped within the stop timeout (%v)", k.Stop.Timeout)
 	}
 	switch {
 	case ctx.Err() != nil, k.checkEarlierWork(ctx) != nil && err == nil:

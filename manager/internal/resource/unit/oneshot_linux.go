@@ -123,14 +123,14 @@ func (st state) failedStop(name string) error {
 // checkEarlierWork holds the app back on all nodes if the Keeper has found the unit active, and its stop has failed.
 // No cleanup covers that work.
 func (k Keeper) checkEarlierWork(ctx context.Context) error {
-	if disk.Missing(earlierWork.Of(k.Name)) {
+	if disk.Missing(earlierWork.Of(k.Unit)) {
 		return nil
 	}
-	st, err := stateOf(ctx, k.Name)
+	st, err := stateOf(ctx, k.Unit)
 	if err == nil && st.active == "inactive" {
-		return os.RemoveAll(earlierWork.Of(k.Name))
+		return os.RemoveAll(earlierWork.Of(k.Unit))
 	}
-	err = cmp.Or(err, st.failedStop(k.Name))
+	err = cmp.Or(err, st.failedStop(k.Unit))
 	k.Remark(status.RemarkStray, "its unit was already running, and "+err.Error())
 	k.Remark(status.RemarkAdopting, "") // it would keep the node from exiting
 	return err

@@ -23,12 +23,12 @@ import (
 func (in StandIn) Run(env []string, started func(pid int, failure string), ended func(why string)) {
 	ctx := systemd.BecomeStandIn()
 	in.Kind = cmp.Or(in.Kind, Daemon)
-	name, kind := in.Name, in.Kind
+	name, kind := in.Unit, in.Kind
 	endJournal := followJournal(name, kind)
 	if kind != Oneshot {
 		go systemd.Tether(samehost.Unit(name).Processes)
 	}
-	k := Keeper{Name: name, StopTimeout: in.StopTimeout, OwnTime: in.OwnTime, Scheduled: kind == Job, Log: slog.Default(), Remark: func(status.RemarkKind, string) {}}
+	k := Keeper{App: in.App, Log: slog.Default(), Remark: func(status.RemarkKind, string) {}}
 	lock, err := openGate(ctx, k, env)
 	if err != nil {
 		endJournal()
@@ -68,9 +68,9 @@ func settleDown() {
 
 // openGate prepares the unit for its start, and returns the lock of the open gate.
 func openGate(ctx context.Context, k Keeper, env []string) (*os.File, error) {
-	lock, err := systemd.Gate.Lock(k.Name, unix.LOCK_SH)
+	lock, err := systemd.Gate.Lock(k.Unit, unix.LOCK_SH)
 	if err != nil {
-		return nil, fmt.Errorf("does another node of this machine run %s? %w", k.Name, err)
+		return nil, fmt.Errorf("does another node of this machine run %s? %w", k.Unit, err)
 	}
 	if err := k.adopt(ctx); err != nil {
 		return nil, err
@@ -80,17 +80,17 @@ func openGate(ctx context.Context, k Keeper, env []string) (*os.File, error) {
 		key, value, _ := strings.Cut(v, "=")
 		fmt.Fprintf(&text, "%s=\"%s\"\n", url.QueryEscape(key), strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(value)) // systemd ignores odd names
 	}
-	if err := os.WriteFile(systemd.Variables.Of(k.Name), []byte(text.String()), 0o600); err != nil {
+	if err := os.WriteFile(systemd.Variables.Of(k.Unit), []byte(text.String()), 0o600); err != nil {
 		return nil, err
 	}
-	untilExit, err := unix.Open(systemd.Variables.Of(k.Name), unix.O_RDONLY|unix.O_CLOEXEC, 0)
+	untilExit, err := unix.Open(systemd.Variables.Of(k.Unit), unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(unix.Flock(untilExit, unix.LOCK_EX), unix.Flock(int(lock.Fd()), unix.LOCK_EX)); err != nil || k.Scheduled { // see startJob
+	if err := cmp.Or(unix.Flock(untilExit, unix.LOCK_EX), unix.Flock(int(lock.Fd()), unix.LOCK_EX)); err != nil || k.Schedule.IsSet() { // see startJob
 		return lock, err
 	}
-	return lock, systemd.MeetCondition(k.Name)
+	return lock, systemd.MeetCondition(k.Unit)
 }
 
 func start(ctx context.Context, name string, kind Kind) (st state, err error) {

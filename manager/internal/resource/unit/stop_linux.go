@@ -19,13 +19,13 @@ import (
 
 // stop is the last step of a stand-in, behind the closed gate. err says why the unit has failed, if it has.
 //
-// After SIGTERM the stand-in sets no limit of its own. With OwnTime the node waits too, so only the unit's TimeoutStopSec counts.
-// Otherwise the node kills this process after StopTimeout.
+// After SIGTERM the stand-in sets no limit of its own. With HasOwnStopTime the node waits too, so only the unit's TimeoutStopSec counts.
+// Otherwise the node kills this process after stop.timeout.
 func (in StandIn) stop(signalled bool, last state, err error) outcome {
 	if signalled {
-		err = stopInOwnTime(context.Background(), in.Name, last)
+		err = stopInOwnTime(context.Background(), in.Unit, last)
 	} else {
-		_ = withService(context.Background(), in.Name, in.StopTimeout, service.stop) // the seal ends the rest, but not what has left the slice
+		_ = withService(context.Background(), in.Unit, in.Stop.Timeout, service.stop) // the seal ends the rest, but not what has left the slice
 	}
 	return outcome{kind: in.Kind, signalled: signalled, status: last.status, bySignal: last.bySignal, err: err}
 }

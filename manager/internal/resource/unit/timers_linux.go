@@ -12,16 +12,16 @@ import (
 
 // remarkTimer warns if a systemd timer is meant to start the unit, but its app is no job. It gets the last warning, and returns the present one.
 func (k Keeper) remarkTimer(ctx context.Context, last string) (warning string) {
-	if k.Scheduled {
+	if k.Schedule.IsSet() {
 		return ""
 	}
 	var timer string
-	if withService(ctx, k.Name, systemd.WorkMax, func(s service) (err error) { timer, err = s.timer(); return err }) != nil {
+	if withService(ctx, k.Unit, systemd.WorkMax, func(s service) (err error) { timer, err = s.timer(); return err }) != nil {
 		return last
 	}
 	if timer != "" {
 		warning = fmt.Sprintf("%s triggers %s, but the app has no schedule, so regent starts the unit at once, and again when it ends. "+
-			"Add the key schedule to the app. If the unit should run all the time, mask or remove the timer", timer, k.Name)
+			"Add the key schedule to the app. If the unit should run all the time, mask or remove the timer", timer, k.Unit)
 	}
 	if k.Remark(status.RemarkTimer, warning); warning != last && warning != "" {
 		k.Log.Warn(warning)

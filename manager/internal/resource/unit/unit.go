@@ -6,27 +6,25 @@ package unit
 
 import (
 	"log/slog"
-	"time"
 
+	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/status"
 )
 
-// Keeper takes one unit from systemd.
+// Keeper takes the unit of an app from systemd.
 type Keeper struct {
-	Name        string
-	StopTimeout time.Duration
-	OwnTime     bool // a planned stop takes as long as the unit asks for, not StopTimeout
-	Scheduled   bool // the app is a job
-	Log         *slog.Logger
-	Remark      func(kind status.RemarkKind, text string) // an empty text withdraws the remark
+	config.App
+
+	Log    *slog.Logger
+	Remark func(kind status.RemarkKind, text string) // an empty text withdraws the remark
 }
 
-// StandIn has the settings of the process that stands in for one instance of a unit. The node sends them to that process.
+// StandIn has the settings of the process that stands in for one instance of a unit. The node sends them to that process,
+// so only the exported fields arrive.
 type StandIn struct {
-	Name        string
-	Kind        Kind
-	StopTimeout time.Duration
-	OwnTime     bool // see Keeper
+	config.App
+
+	Kind Kind
 }
 
 // Outline says which service a unit runs, and where that may keep its state.

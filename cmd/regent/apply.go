@@ -13,6 +13,7 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/applying"
@@ -288,13 +289,12 @@ func (c *client) carryOut(ctx context.Context, doc *status.Document, plan rollou
 	}
 	for _, m := range plan.Move {
 		moves.add(m.App, func() (string, error) {
-			if err := c.ask(ctx, m.To, service.Request{Verb: service.VerbTakeover, App: m.App}, nil); err != nil {
-				return "", withApp(m.App, err)
+			moved, err := c.orders.ApplyMove(ctx, doc, m.App, m.To)
+			if !moved {
+				return "", withApp(m.App, exitErrorOf(err))
 			}
-			if len(announcers(doc, m.App)) > 0 {
-				if err := c.awaitClients(ctx, doc, m.App, m.To); err != nil {
-					return "", err
-				}
+			if err != nil {
+				return "", exitErrorOf(err)
 			}
 			return fmt.Sprintf("%s has moved to %s", m.App, m.To), nil
 		})
@@ -312,12 +312,16 @@ var errFailedBefore = errors.New("had failed before this command, and still does
 
 // startAsPlanned tells an old failure from a new one, because each plan retries the failed apps.
 func (c *client) startAsPlanned(ctx context.Context, doc *status.Document, s rollout.Start) (line string, _ error) {
-	line, err := c.startAndDescribe(ctx, doc, &status.App{Name: s.App}, service.Request{Verb: service.VerbStart, App: s.App, Type: s.Type})
+	outcome, err := c.orders.ApplyStart(ctx, doc, s)
+	err = exitErrorOf(err)
 	if a := doc.FindApp(s.App); a != nil && a.State == status.AppFailed && errors.Is(err, machine.RefuseFailed) {
 		return "", failure("apply", "%s %w: %w", s.App, errFailedBefore, cmp.Or(errors.Unwrap(err), err)).
 			withHint("remove the cause, or run: regent stop " + string(s.App))
 	}
-	return line, withApp(s.App, err)
+	if err != nil {
+		return "", withApp(s.App, err)
+	}
+	return strings.TrimSuffix(outcome.Results[0].Text(), "\n"), nil
 }
 
 func withApp(app policy.App, err error) error {
@@ -340,8 +344,8 @@ func (c *client) reconfigure(ctx context.Context, doc *status.Document, plan rol
 	stops := batch{endsOnError: true}
 	for _, s := range plan.Stop {
 		stops.add(s.App, func() (string, error) {
-			if _, err := c.order(ctx, doc, service.Request{Verb: service.VerbStop, App: s.App, Cluster: true, Reason: s.Reason}); err != nil {
-				return "", err
+			if err := c.orders.ApplyStop(ctx, doc, s.App, s.Reason); err != nil {
+				return "", exitErrorOf(err)
 			}
 			return "stopped " + string(s.App), nil
 		})
@@ -380,9 +384,10 @@ func (c *client) awaitNewSettings(ctx context.Context, reloaded []node.Name) {
 	lags := func(p status.FileProblem) bool {
 		return p.Kind == status.MissedApply && slices.ContainsFunc(p.Nodes, func(n node.Name) bool { return slices.Contains(reloaded, n) })
 	}
-	for len(reloaded) > 0 {
-		if doc, err := c.status(ctx); err != nil || !slices.ContainsFunc(doc.Files, lags) || !bus.Sleep(ctx, 100*time.Millisecond) {
-			return
-		}
+	if len(reloaded) > 0 {
+		remote.Await(ctx, func() bool {
+			doc, err := c.status(ctx)
+			return err != nil || !slices.ContainsFunc(doc.Files, lags)
+		})
 	}
 }

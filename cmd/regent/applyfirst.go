@@ -9,10 +9,7 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"time"
 
-	"github.com/regent/regent/bus"
-	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/applying/rollout"
 	"github.com/regent/regent/policy/node"
@@ -89,16 +86,10 @@ func (f *applyFlags) askForMachine(nodes []rollout.Node, c rollout.Contest) node
 	return nodes[on[0]].Name
 }
 
-// acceptChoices repeats a refused request for a while, because the node may not have read the app's new list yet.
 func (c *client) acceptChoices(ctx context.Context, choices []rollout.Choice) error {
 	for _, choice := range choices {
-		r := service.Request{Verb: service.VerbReset, App: choice.App, AcceptData: true}
-		err := c.ask(ctx, choice.Node, r, nil)
-		for began := time.Now(); err != nil && time.Since(began) < service.QuorumMax && bus.Sleep(ctx, 200*time.Millisecond); {
-			err = c.ask(ctx, choice.Node, r, nil)
-		}
-		if err != nil {
-			return withApp(choice.App, err)
+		if err := c.orders.ApplyChoice(ctx, choice); err != nil {
+			return withApp(choice.App, exitErrorOf(err))
 		}
 	}
 	return nil

@@ -4,25 +4,17 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"slices"
-	"time"
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/manager/remote"
-	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
 
-const retryPause = 200 * time.Millisecond
-
-// ask sends a request to a node, and decodes the answer into reply, which may be nil.
+// ask is remote.Command.Ask with an exit code.
 func (c *client) ask(ctx context.Context, n node.Name, r service.Request, reply any) error {
-	defer waitsFor(ctx, step{node: n, app: r.App})()
-	defer c.watchRemarks(ctx, n, r)()
-	return requestError(n, r.Verb, c.explainRefusal(ctx, n, r.App, c.svc.Do(ctx, n, r, reply)))
+	return exitErrorOf(c.orders.Ask(ctx, n, r, reply))
 }
 
 // addToHistory asks node n, or any node if n is empty, to write a command into the history. It is for
@@ -56,100 +48,31 @@ func (t *target) runWithStatus(do func(context.Context, *client, *status.Documen
 	})
 }
 
-// status returns the status of the cluster from the first node that answers.
+// status is remote.Command.AwaitStatus with an exit code.
 func (c *client) status(ctx context.Context) (*status.Document, error) {
-	ctx, cancel := context.WithTimeout(ctx, reachMax)
-	defer cancel()
-	var lastErr error = &ExitError{
-		Code: exitNoCluster, Err: fmt.Errorf("no cluster: no node of cluster %q answers", c.svc.Cluster),
-		Hint: "NATS answers, but no node does. Check that nodes run, and that --cluster is right",
-	}
-	nodes, timeout := c.remote().NearNodes(), 4*time.Second // these nodes may hang: leave time for the others
-	if len(nodes) == 0 {
-		nodes = c.remote().AllNodes(ctx)
-	}
-	for {
-		doc, err := c.remote().FirstStatus(ctx, nodes, timeout)
-		if refusal, ok := errors.AsType[remote.NodeError](err); ok {
-			lastErr = requestError(refusal.Node, service.VerbStatus, refusal.Err)
-		}
-		switch {
-		case doc != nil:
-			doc.Zone = time.Local
-			c.firstStatus.CompareAndSwap(nil, doc)
-			return doc, nil
-		case !c.nc.IsConnected() && c.expired():
-			return nil, c.refusedError(bus.ErrRefused)
-		case err != nil && service.Code(err) != service.CodeUnavailable, !bus.Sleep(ctx, retryPause):
-			return nil, lastErr
-		}
-		nodes, timeout = append(c.remote().NearNodes(), c.remote().AllNodes(ctx)...), reachMax
-	}
+	doc, err := c.orders.AwaitStatus(ctx)
+	return doc, exitErrorOf(err)
 }
 
 // statusWithSingletons returns the status with the names of "regent run" among the apps.
 func (c *client) statusWithSingletons(ctx context.Context) (*status.Document, error) {
-	doc, err := c.bestStatus(ctx)
-	if err == nil {
-		doc.ShowSingletons()
+	doc, lacking, err := c.orders.BestStatus(ctx)
+	if lacking != "" {
+		c.warn(string(lacking)+" does not reach the store, so this is the status of "+string(doc.Node), "if that node has not just started, run: regent doctor")
 	}
-	return doc, err
+	return doc, exitErrorOf(err)
 }
 
-// statusEvenWithoutNodes is like status. But an external NATS may have candidates of "regent run" and no node.
-// The command then reads the store itself.
-func (c *client) statusEvenWithoutNodes(ctx context.Context) (*status.Document, error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	fromStore := make(chan *status.Document, 1)
-	if !c.onVoters() && c.who.Role == "" {
-		go func() {
-			if doc := c.remote().StatusFromStore(ctx); doc != nil && len(c.remote().AllNodes(ctx)) == 0 && ctx.Err() == nil {
-				doc.OpenServer = bus.ClearText(c.nc) != "" && c.conn.NeedsNoLogin(ctx)
-				fromStore <- doc
-				cancel()
-			}
-		}()
+func (c *client) expiredError() error {
+	if !c.expired() {
+		return nil
 	}
-	doc, err := c.status(ctx)
-	if err != nil && len(fromStore) > 0 {
-		return <-fromStore, nil
-	}
-	return doc, err
+	return c.refusedError(bus.ErrRefused)
 }
 
-// appStatus returns the status of the cluster, and the entry of one app in it.
-func (c *client) appStatus(ctx context.Context, app policy.App) (*status.Document, *status.App, error) {
-	doc, err := c.statusEvenWithoutNodes(ctx)
-	if err != nil {
-		return nil, nil, err
-	}
-	a, err := requireApp(doc, app)
-	return doc, a, err
-}
-
-func requireApp(doc *status.Document, app policy.App) (*status.App, error) {
-	if a := doc.FindApp(app); a != nil {
-		return a, nil
-	}
-	if slices.ContainsFunc(doc.Singletons, func(a status.App) bool { return a.Name == app }) {
-		const hint = "start and stop the processes of regent run instead. To list them, run: regent why "
-		return nil, failure("", "%s belongs to regent run, so the nodes don't control it", app).withHint(hint + string(app))
-	}
-	if doc.Node == "" {
-		err := fmt.Errorf("no node of cluster %q answers, and %s has not run under regent run", doc.Cluster, app)
-		return nil, &ExitError{Code: exitNoCluster, Err: err, Hint: "start the nodes. Or, on a new NATS, wait: the first candidate starts after one lease"}
-	}
-	return nil, &ExitError{Code: exitFailed, Err: unknownApp(app, doc.Apps), Hint: hintNotLoaded}
-}
-
-// onVoters reports whether the client's server is inside a regent node.
-func (c *client) onVoters() bool {
-	_, err := node.Parse(c.nc.ConnectedServerName())
-	return err == nil
-}
+func (c *client) onVoters() bool { return c.remote().OnVoters() }
 
 // remote returns the functions that commands have in common with the page.
 func (c *client) remote() remote.Client {
-	return remote.Client{Service: c.svc, APIPrefix: c.apiPrefix, Local: c.local}
+	return remote.Client{Service: c.svc, APIPrefix: c.apiPrefix, Local: c.local, Conn: c.conn}
 }

@@ -134,6 +134,8 @@ func (c control) handle(ctx context.Context, call service.Call) (any, error) {
 // errBlocks is a marker: it makes a fake node block the request until the service stops.
 var errBlocks = refuse(machine.RefuseClosing)
 
+const hintNotLoaded = "to list the apps, run: regent apps. If you have just added the app to the files, run: regent apply"
+
 func refuse(kind machine.RefusalKind) error { return &machine.Refusal{Kind: kind, Reason: "myapp"} }
 
 // regent runs a command against the cluster.

@@ -25,15 +25,17 @@ import (
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/resolve"
 	"github.com/regent/regent/internal/virtualtime"
+	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
 
 const (
-	clientName   = "regent client"
-	reachMax     = 10 * time.Second // how long a command tries to reach a server or a node
-	refusalGrace = 3 * time.Second  // how long a running command tolerates a refused login: a server may be restarting with other credentials
+	clientName   = remote.ClientName
+	reachMax     = remote.ReachMax
+	retryPause   = remote.RetryPause
+	refusalGrace = 3 * time.Second // how long a running command tolerates a refused login: a server may be restarting with other credentials
 )
 
 // target has the flags that say which cluster a command controls, and with which login.
@@ -70,7 +72,7 @@ func (t *target) bindLogin(cmd *cobra.Command) {
 	t.loginFlags.bind(fs, "(default: made from the cookie)")
 }
 
-var errTimeout = errors.New("not done in time")
+var errTimeout = remote.ErrTimeout
 
 // A command that logs in with the cookie connects as one of these NATS users.
 const (
@@ -88,7 +90,7 @@ func (t *target) run(user cred.User, do func(context.Context, *client) error) er
 	}
 	defer c.close()
 	began := time.Now()
-	err = do(ctx, c)
+	err = exitErrorOf(do(ctx, c))
 	c.addLastLines(err, began)
 	return err
 }
@@ -119,9 +121,10 @@ type client struct {
 	usesCookieKey bool                   // the cookie's key is the login at an external NATS
 	apiPrefix     string                 // JetStream prefix; "" means the usual one
 	local         []node.Name            // nodes of the cluster on this machine
+	orders        *remote.Command
 
-	firstStatus atomic.Pointer[status.Document]
-	warned      sync.Map // the remarks that the command has printed
+	firstStatus atomic.Pointer[status.Document] // SHIM: only for remarks.go
+	warned      sync.Map                        // SHIM: only for remarks.go
 
 	onRefused     atomic.Pointer[context.CancelCauseFunc]
 	onEachRefusal atomic.Pointer[func(err error, since time.Time)] // is called at once; onRefused only after refusalGrace
@@ -217,6 +220,8 @@ func (t *target) connect(ctx context.Context, user cred.User) (*client, error) {
 	if c.authority != nil && user == cred.Holder {
 		c.svc.Key, c.apiPrefix = c.authority.Get().PublicKey(user), domainPrefix(cred.RoleDomain)
 	}
+	c.orders = &remote.Command{Client: c.remote(), Name: title(t.command), Progress: progress{t.command}, LoginError: c.expiredError}
+	c.orders.User = userName()
 	waiterOf(ctx).connected(c)
 	return c, nil
 }

@@ -1,21 +1,12 @@
 package main
 
 import (
-	"cmp"
-	"context"
-	"errors"
-	"fmt"
-	"slices"
-
 	"github.com/spf13/cobra"
 
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/explain"
-	"github.com/regent/regent/policy/node"
-	"github.com/regent/regent/policy/status"
-	"github.com/regent/regent/policy/trouble"
 )
 
 // readApp returns a PreRunE that reads the argument APP, if it is given.
@@ -34,8 +25,8 @@ func readApp(app *policy.App) func(*cobra.Command, []string) error {
 const typeHelp = "what happens when the app ends; `TYPE` is permanent, transient or temporary (default: as configured)"
 
 func newTakeover() *cobra.Command {
-	var f requestFlags
-	cmd := f.appCommand(service.VerbTakeover, "taken over by", (*client).moveToNextBest, &cobra.Command{
+	var f orderFlags
+	cmd := f.appCommand(service.VerbTakeover, &cobra.Command{
 		Use:   "takeover APP [--to NODE]",
 		Short: "Move a running app to another node",
 		Long: `Moves a running app to one of its standbys, like application:takeover in Erlang. Without --to,
@@ -53,61 +44,15 @@ it is started again on the best node of its list, for example when that node res
 		Example: `  regent takeover myapp
   regent takeover myapp --to regent@c --type permanent --timeout 30s`,
 	})
-	cmd.Flags().StringVar((*string)(&f.node), "to", "", "move the app to `NODE` (default: the next best node)")
-	cmd.Flags().StringVar((*string)(&f.request.Type), "type", "", typeHelp)
-	cmd.Flags().BoolVar(&f.request.LoseData, "lose-data", false, "move the app even to an incomplete copy, and lose its latest writes")
-	f.target.bind(cmd)
+	cmd.Flags().StringVar((*string)(&f.Node), "to", "", "move the app to `NODE` (default: the next best node)")
+	cmd.Flags().StringVar((*string)(&f.Type), "type", "", typeHelp)
+	cmd.Flags().BoolVar(&f.LoseData, "lose-data", false, "move the app even to an incomplete copy, and lose its latest writes")
+	f.bind(cmd)
 	return cmd
 }
 
-func (c *client) moveToNextBest(ctx context.Context, doc *status.Document, a *status.App, r service.Request) error {
-	doc = c.withFreshGroup(ctx, doc, a.Name)
-	a = cmp.Or(doc.FindApp(a.Name), a)
-	next := explain.Successor(doc, a)
-	switch {
-	case a.Local():
-		return failure("takeover", "%s is a local app, so it can't move", a.Name)
-	case !doc.Quorum.OK, a.State == status.AppStopped:
-		return notRunningError(doc, a, "takeover")
-	case next == "":
-		return failure("takeover", "no other node can run %s", a.Name).withHint("to see why, run: regent why " + string(a.Name))
-	}
-	c.warnIfUnlike(doc, a.Name, next)
-	if err := c.ask(ctx, next, r, nil); err != nil {
-		return err
-	}
-	if err := c.awaitClients(ctx, doc, a.Name, next); err != nil {
-		return err
-	}
-	return printf(c.command, "%s taken over by %s%s\n", a.Name, next, lagText(a, next))
-}
-
-// lagText continues a sentence about the move of an app to node n. The app is as it was before the move, or nil.
-func lagText(before *status.App, n node.Name) string {
-	if before != nil {
-		for _, c := range before.Candidates {
-			catchesUp := before.DataOn != "" && !c.Incomplete // the move has copied the rest
-			if c.Node == n && explain.Lag(c) > 0 && !catchesUp {
-				return ", whose data was " + trouble.Behind(explain.Lag(c))
-			}
-		}
-	}
-	return ""
-}
-
-// notRunningError returns the error of a command that needs a running app. The hint says why the app does
-// not run, and what helps.
-func notRunningError(doc *status.Document, a *status.App, command string) error {
-	err := failure(command, "%s", explain.WhyOf(doc, a).Now).withHint(explain.WhyOf(doc, a).Rule)
-	if !doc.Quorum.OK {
-		err.Code = exitNoCluster
-	}
-	return err
-}
-
 func newPermit() *cobra.Command {
-	var f requestFlags
-	r := service.Request{Verb: service.VerbPermit}
+	f := orderFlags{Action: explain.Action{Verb: service.VerbPermit}}
 	cmd := &cobra.Command{
 		Use:         "permit APP true|false [--on NODE] [--persist]",
 		Annotations: changes(access.Operator),
@@ -122,32 +67,24 @@ The setting lasts until the node restarts. To keep it, add --persist.`,
 		Example: `  regent permit myapp false --on regent@a
   regent permit myapp true --on regent@a
   regent permit myapp false --on regent@c --persist`,
-		PreRunE: readApp(&r.App),
+		PreRunE: readApp(&f.App),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			done, ok := map[string]string{"true": "%s permitted at", "false": "%s not permitted at"}[args[1]]
-			if !ok {
+			if args[1] != "true" && args[1] != "false" {
 				return usage("permit", "invalid value %q: expected true or false", args[1])
 			}
-			if r.Persist {
-				done = "kept: " + done
-			}
-			r.Permitted = new(args[1] == "true")
-			err := f.send(r, fmt.Sprintf(done, r.App))
-			unfinished := errors.Is(err, context.Canceled) || errors.Is(err, errTimeout) || errors.Is(err, service.ErrNoQuorum)
-			if e, ok := errors.AsType[*ExitError](err); ok && r.Persist && unfinished {
-				e.Hint = "the permission may last only until the node restarts. Run this command again when there is a quorum"
-			}
-			return err
+			f.Permitted = args[1] == "true"
+			return f.give(cmd, args)
 		},
 	}
-	cmd.Flags().BoolVar(&r.Persist, "persist", false, "keep this setting when the node restarts")
+	cmd.Flags().BoolVar(&f.Persist, "persist", false, "keep this setting when the node restarts")
+	addOnFlag(cmd, &f.Node)
 	f.bind(cmd)
 	return cmd
 }
 
 func newRestart() *cobra.Command {
-	var f requestFlags
-	cmd := f.appCommand(service.VerbRestart, "restarted on", (*client).restart, &cobra.Command{
+	var f orderFlags
+	cmd := f.appCommand(service.VerbRestart, &cobra.Command{
 		Use:   "restart APP",
 		Short: "Stop an app and start it again on the same node",
 		Long: `Stops a running app, starts it again on the same node, and waits until it has run for a second.
@@ -157,36 +94,14 @@ The instances of a local app restart one after the other. If one fails, the rest
 		Example: `  regent restart myapp
   regent restart logger --on regent@b`,
 	})
-	cmd.Flags().StringVar((*string)(&f.node), "on", "", "restart only the instance on `NODE`")
-	f.target.bind(cmd)
+	cmd.Flags().StringVar((*string)(&f.On), "on", "", "restart only the instance on `NODE`")
+	f.bind(cmd)
 	return cmd
 }
 
-func (c *client) restart(ctx context.Context, doc *status.Document, a *status.App, r service.Request) error {
-	nodes := a.Hosts()
-	if len(nodes) == 0 {
-		return notRunningError(doc, a, "restart")
-	}
-	for _, n := range nodes {
-		if err := c.ask(ctx, n, r, nil); err != nil {
-			return err
-		}
-		text := "%s restarted on %s\n"
-		if a.InRun() && a.Together == nil {
-			text = "the run of %s on %s has ended. The job stays scheduled\n"
-		} else if a.Job != nil && a.Together == nil {
-			text = "%s has no run under way on %s. To start one, run: regent trigger %[1]s\n"
-		}
-		if err := printf(c.command, text, a.Name, n); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 func newReset() *cobra.Command {
-	var f requestFlags
-	cmd := f.appCommand(service.VerbReset, "reset at", (*client).resetAll, &cobra.Command{
+	var f orderFlags
+	cmd := f.appCommand(service.VerbReset, &cobra.Command{
 		Use:   "reset APP [--on NODE]",
 		Short: "Forget an app's crashes and failures, after you have fixed the cause",
 		Long: `Makes the nodes forget the crashes and failures of an app. Run it after you have fixed their cause.
@@ -204,44 +119,9 @@ Settings that differ between the machines still count, unless you add --accept-s
 		Example: `  regent reset myapp
   regent reset myapp --on regent@b`,
 	})
-	cmd.Flags().BoolVar(&f.request.AcceptSettings, "accept-settings", false, "also accept the settings that differ between the machines as deliberate")
-	cmd.Flags().BoolVar(&f.request.ForgetPorts, "forget-ports", false, "also forget which ports other nodes have reached, after you have closed one on purpose")
-	cmd.Flags().StringVar((*string)(&f.node), "on", "", "reset the app only on `NODE` (default: on all its nodes that are up)")
-	f.target.bind(cmd)
+	cmd.Flags().BoolVar(&f.AcceptSettings, "accept-settings", false, "also accept the settings that differ between the machines as deliberate")
+	cmd.Flags().BoolVar(&f.ForgetPorts, "forget-ports", false, "also forget which ports other nodes have reached, after you have closed one on purpose")
+	cmd.Flags().StringVar((*string)(&f.On), "on", "", "reset the app only on `NODE` (default: on all its nodes that are up)")
+	f.bind(cmd)
 	return cmd
-}
-
-func (c *client) resetAll(ctx context.Context, doc *status.Document, a *status.App, r service.Request) error {
-	nodes := nodesToStart(doc, a)
-	if len(nodes) == 0 {
-		return failure("reset "+string(r.App), "no node of the app's list is up. To see the list, run: regent status")
-	}
-	for _, n := range slices.Concat(a.Nodes...) {
-		if !slices.Contains(nodes, n) {
-			warnf(c.command, "%s is not up, so the app is not reset there", n)
-		}
-	}
-	if r.AcceptSettings {
-		doc = c.withFreshGroup(ctx, doc, a.Name)
-	}
-	done, err := c.askAll(ctx, nodes, r)
-	for _, n := range done {
-		err = cmp.Or(err, printf(c.command, "%s reset at %s\n", r.App, n))
-	}
-	if err == nil && r.AcceptSettings {
-		err = printf(c.command, "%s", acceptedText(doc.FindApp(a.Name)))
-	}
-	if err == nil && a.State == status.AppStopped {
-		return printf(c.command, "%s is stopped. To start it, run: regent start %[1]s\n", r.App)
-	}
-	return err
-}
-
-// nodesToStart returns the nodes of an app's list that are up. A local app has no list, and starts on
-// all nodes that are not hidden.
-func nodesToStart(doc *status.Document, a *status.App) []node.Name {
-	listed := slices.Concat(a.Nodes...)
-	return doc.NodesWhere(func(n status.Node) bool {
-		return n.State == status.NodeUp && (slices.Contains(listed, n.Name) || a.Local() && !n.Hidden)
-	})
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/kv"
+	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/status"
@@ -290,13 +291,18 @@ func (f *credsCommand) storedVoters(ctx context.Context, a cred.Access) (urls []
 	if conn, err := bus.Dial(ctx, a.WithCookie(a.Cookie(), cred.Cluster), bus.Options{Name: clientName}); err == nil {
 		defer conn.Close()
 		store := kv.Assume(conn.NATS(), kv.Options{Cluster: f.cluster, Node: clientName, AttemptMax: kv.SlowLink})
-		for ok := true; ok; ok = bus.Sleep(ctx, retryPause) { // the store may be changing its leader
-			if roster, _, err := store.ReadRoster(ctx); err == nil {
-				for _, seat := range roster.Seats {
-					urls = append(urls, "tls://"+seat.Client)
-				}
-				return urls
+		wasRead := remote.Await(ctx, func() bool { // the store may be changing its leader
+			roster, _, err := store.ReadRoster(ctx)
+			if err != nil {
+				return false
 			}
+			for _, seat := range roster.Seats {
+				urls = append(urls, "tls://"+seat.Client)
+			}
+			return true
+		})
+		if wasRead {
+			return urls
 		}
 	}
 	warnf(f.command, "the list of voters can't be read, so the login names only the voters that are up")

@@ -156,7 +156,7 @@ func (f *follower) followNodes(ctx context.Context, doc *status.Document) error 
 	err := f.showPast(events)
 	f.warnMissing(missing)
 	for err == nil && bus.Sleep(ctx, time.Second) {
-		if doc, _ = f.quickStatus(ctx); doc == nil {
+		if doc, _ = f.orders.QuickStatus(ctx); doc == nil {
 			continue
 		}
 		if doc.Quorum.OK {

@@ -8,11 +8,10 @@ import (
 	"os"
 	"strings"
 
-	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/internal/host/journal"
 	"github.com/regent/regent/kv"
+	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/policy/config"
-	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 )
 
@@ -73,37 +72,8 @@ func withExitCode(what string, err error) error {
 	return &ExitError{Code: exitFailed, What: what, Err: err}
 }
 
-const hintNotLoaded = "to list the apps, run: regent apps. If you have just added the app to the files, run: regent apply"
-
-// requestError adds an exit code and a hint to the error of a request to node n.
-func requestError(n node.Name, verb string, err error) error {
-	e := &ExitError{Code: exitFailed, What: fmt.Sprintf("%s on %s", verb, n), Err: err}
-	switch code := service.Code(err); {
-	case err == nil:
-		return nil
-	case errors.Is(err, service.ErrNoQuorum):
-		e.Code = exitNoCluster
-		e.Hint = "a majority of the voters must run and reach one another. To see which are down, run: regent status"
-	case code == service.CodeUnavailable:
-		e.Code = exitNoCluster
-	case code == service.CodeBadRequest:
-		e.Code = exitUsage
-	case code == service.CodeForbidden:
-		e.Code = exitRefused
-		e.Hint = "ask somebody who has the cookie to run: regent cookie creds --role ROLE --name NAME --dir DIR"
-	case errors.Is(err, machine.RefuseVoters):
-		e.Code = exitSpec
-	case errors.Is(err, machine.RefuseNotLoaded):
-		e.Hint = hintNotLoaded
-	case errors.Is(err, service.ErrNoNode):
-		e.Hint = "to list the nodes, run: regent nodes"
-	case errors.Is(err, service.ErrUnanswered), errors.Is(err, errTimeout), errors.Is(err, context.Canceled):
-		e.Hint = "the cluster may keep working on this command. To check, run: regent status"
-	}
-	return e
-}
-
 func storeError(what string, err error) error {
+	err = exitErrorOf(err)
 	if _, ok := errors.AsType[*ExitError](err); ok || err == nil {
 		return err
 	}
@@ -174,4 +144,54 @@ func diagnosticsOf(err error) config.Diagnostics {
 		return config.Diagnostics{d}
 	}
 	return nil
+}
+
+// requestError adds an exit code and a hint to the error of a request to node n.
+func requestError(n node.Name, verb string, err error) error {
+	return exitErrorOf(remote.RequestError(n, verb, err))
+}
+
+var exitCodes = map[remote.ErrorKind]int{
+	remote.Failed: exitFailed, remote.Invalid: exitUsage, remote.Forbidden: exitRefused, remote.NoCluster: exitNoCluster, remote.OtherVoters: exitSpec,
+}
+
+// exitErrorOf gives an error of package remote its exit code. It returns other errors unchanged.
+func exitErrorOf(err error) error {
+	switch e := err.(type) {
+	case *remote.Error:
+		return &ExitError{Code: exitCodes[e.Kind], What: e.What, Err: e.Err, Hint: e.Hint}
+	case remote.Errors:
+		nodes, errs := make([]node.Name, len(e)), make([]error, len(e))
+		for i, each := range e {
+			nodes[i], errs[i] = each.Node, exitErrorOf(each)
+		}
+		mergeEqualErrors(nodes, errs)
+		return joinErrors(errs)
+	}
+	return err
+}
+
+// mergeEqualErrors lets one error name all nodes that gave the same answer, and sets the others to nil.
+// Other nodes quote a failure with the name of its node. That counts as the same answer, and is kept.
+func mergeEqualErrors(nodes []node.Name, errs []error) {
+	seen := map[string]*ExitError{}
+	for i, err := range errs {
+		e, ok := errors.AsType[*ExitError](err)
+		if !ok {
+			continue
+		}
+		text := e.Err.Error()
+		for _, n := range nodes {
+			text = strings.Replace(text, ": "+string(n)+": ", ": ", 1)
+		}
+		first := seen[text]
+		if first == nil {
+			seen[text] = e
+			continue
+		}
+		first.What, errs[i] = first.What+", "+string(nodes[i]), nil
+		if text != e.Err.Error() {
+			first.Err = e.Err
+		}
+	}
 }

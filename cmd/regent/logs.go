@@ -14,6 +14,7 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/node"
@@ -84,7 +85,7 @@ type nodeLog struct {
 
 func (r *logReader) read(ctx context.Context, app policy.App) (err error) {
 	begun := time.Now()
-	doc, a, err := r.appStatus(ctx, app)
+	doc, a, err := r.orders.AppStatus(ctx, app)
 	if err != nil {
 		return err
 	}
@@ -190,10 +191,11 @@ func (r *logReader) fetch(ctx context.Context, l *nodeLog) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	request := service.Request{Verb: service.VerbLogs, App: r.app.Name, LogQuery: *cmp.Or(l.query, &r.query)}
-	for again := true; again; again = service.Code(l.err) == service.CodeUnavailable && bus.Sleep(ctx, retryPause) {
+	remote.Await(ctx, func() bool {
 		l.page = policy.LogPage{Warning: l.page.Warning}
 		l.err = r.svc.Call(ctx, l.name, request, &l.page)
-	}
+		return service.Code(l.err) != service.CodeUnavailable
+	})
 	switch {
 	case l.err == nil:
 		l.query = &policy.LogQuery{From: l.page.Next, Since: request.Since}

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/regent/regent/bus"
 	"github.com/regent/regent/kv"
+	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/manager/singleton/campaign"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
@@ -46,11 +46,10 @@ func (f *runFlags) reportMissingJob(ctx context.Context, name string, cause erro
 		Time: time.Now(), Type: audit.AppStartFailed, App: self.Name, Node: self.Self, Detail: cause.Error(), Singleton: true,
 		By: self.Self, Process: self.Process, N: 1, Clock: self.Clock,
 	}
-	for {
+	remote.Await(ctx, func() bool {
 		attempt, cancel := context.WithTimeout(ctx, time.Second) // an election can swallow a request
+		defer cancel()
 		_, err := c.remote().History().Append(attempt, event)
-		if cancel(); !unavailable(err) || !bus.Sleep(ctx, retryPause) {
-			return
-		}
-	}
+		return !unavailable(err)
+	})
 }

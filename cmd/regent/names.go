@@ -56,7 +56,7 @@ func quietStatus(cmd *cobra.Command) *status.Document {
 		return nil
 	}
 	defer c.close()
-	doc, _ := c.statusEvenWithoutNodes(ctx)
+	doc, _ := c.orders.StatusEvenWithoutNodes(ctx)
 	return doc
 }
 

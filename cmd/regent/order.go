@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"os"
 	"os/user"
 	"time"
@@ -11,45 +10,66 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/manager/remote"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/node"
-	"github.com/regent/regent/policy/status"
 )
 
-// An order is a command for the whole cluster that lasts: start, stop, drain, pause and their opposites.
-// Any node can take it.
+// This file gives the commands about an app or a node to package remote, and prints their results.
 
 const loseDataAtStart = "go on even if an app then fails over to an incomplete copy, after its usual wait"
 
-// order gives an order to a node that is up. It returns the status afterwards, or nil if no node answers.
-func (c *client) order(ctx context.Context, doc *status.Document, r service.Request) (*status.Document, error) {
-	n := explain.NodeForOrders(doc)
-	r.User = userName()
-	if err := r.CheckOrder(); err != nil {
-		return nil, usage(r.Verb, "%w", err)
-	}
-	err := c.ask(ctx, n, r, nil)
-	if e, ok := errors.AsType[*ExitError](err); ok {
-		e.What = r.Verb // the node that took the order does not matter
-	}
-	if err != nil {
-		return nil, err
-	}
-	after, _ := c.remote().FirstStatus(ctx, []node.Name{n}, reachMax)
-	return after, nil
+// orderFlags are the flags of a command that gives an order.
+type orderFlags struct {
+	target
+	explain.Action
 }
 
-// giveOrder returns a RunE that sends an order, and prints text(). That gets the status from before and from after the order.
-func (t *target) giveOrder(r *service.Request, text func(before, after *status.Document) string) func(*cobra.Command, []string) error {
-	return func(cmd *cobra.Command, _ []string) error {
-		return t.runWithStatus(func(ctx context.Context, c *client, before *status.Document) error {
-			after, err := c.order(ctx, before, *r)
-			if err != nil {
+// give is the RunE of such a command.
+func (f *orderFlags) give(*cobra.Command, []string) error { return f.prepare(carryOut) }
+
+// prepare connects, and calls then() with the order.
+func (f *orderFlags) prepare(then func(context.Context, *client, *remote.Order) error) error {
+	if err := checkFlag("--type", f.Type, policy.ParseRestartType); err != nil {
+		return err
+	}
+	if f.Verb != remote.VerbAccept { // that verb suggests a similar node
+		if err := checkFlag("--"+nodeFlagOf(f.command), cmp.Or(f.On, f.Node), node.Parse); err != nil {
+			return err
+		}
+	}
+	return f.run(forRequests, func(ctx context.Context, c *client) (err error) {
+		if f.Verb == service.VerbPermit || f.Verb == remote.VerbAccept {
+			if f.Node, err = c.nodeOrLocal(f.Node); err != nil {
 				return err
 			}
-			return printf(cmd, "%s", text(before, after))
-		})
-	}
+		}
+		o, err := c.orders.Prepare(ctx, f.Action)
+		if err != nil {
+			return err
+		}
+		return then(ctx, c, o)
+	})
+}
+
+// carryOut prints each result as soon as it is known.
+func carryOut(ctx context.Context, c *client, o *remote.Order) error {
+	var printErr error
+	_, err := o.Do(ctx, func(r remote.Result) {
+		if printErr == nil {
+			printErr = printf(c.command, "%s", r.Text())
+		}
+	})
+	return cmp.Or(err, printErr)
+}
+
+// appCommand makes cmd give an order about the app in its argument.
+func (f *orderFlags) appCommand(verb string, cmd *cobra.Command) *cobra.Command {
+	f.Verb = verb
+	cmd.Annotations, cmd.PreRunE, cmd.RunE = changes(access.Operator), readApp(&f.App), f.give
+	return cmd
 }
 
 // userName returns who runs this command, as USER@HOST. Nobody checks it.
@@ -62,22 +82,23 @@ func userName() string {
 	return service.CleanUser(name + "@" + host)
 }
 
-// readNode returns a PreRunE that puts the argument NODE into a request.
-func readNode(r *service.Request) func(*cobra.Command, []string) error {
+// readNode returns a PreRunE that puts the argument NODE into an action.
+func readNode(a *explain.Action) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
-		r.Node = node.Name(args[0])
-		return checkFlag(title(cmd), r.Node, node.Parse)
+		a.Node = node.Name(args[0])
+		return checkFlag(title(cmd), a.Node, node.Parse)
 	}
 }
 
-func addReasonFlag(cmd *cobra.Command, r *service.Request) {
-	cmd.Flags().StringVar(&r.Reason, "reason", "", "tell the others why; status and why show this `TEXT`")
+func addReasonFlag(cmd *cobra.Command, a *explain.Action) {
+	cmd.Flags().StringVar(&a.Reason, "reason", "", "tell the others why; status and why show this `TEXT`")
 }
 
-// readDuration returns a PreRunE that puts the flag --for into a request.
-func readDuration(r *service.Request, d *days) func(*cobra.Command, []string) error {
+// readDuration returns a PreRunE that puts the flag --for into an action.
+func readDuration(a *explain.Action, d *days) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, _ []string) error {
-		if r.ForMS = time.Duration(*d).Milliseconds(); cmd.Flags().Changed("for") && r.ForMS <= 0 {
+		a.For = time.Duration(*d)
+		if cmd.Flags().Changed("for") && a.For < time.Millisecond {
 			return usage("--for", "must be longer than 0")
 		}
 		return nil

@@ -1,24 +1,16 @@
 package main
 
 import (
-	"fmt"
-	"slices"
-	"strings"
-	"time"
-
 	"github.com/spf13/cobra"
 
 	"github.com/regent/regent/bus/service"
-	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/explain"
-	"github.com/regent/regent/policy/status"
 )
 
 func newPause() *cobra.Command {
-	var t target
 	duration := days(service.DefaultPause)
-	r := service.Request{Verb: service.VerbPause}
+	f := orderFlags{Action: explain.Action{Verb: service.VerbPause}}
 	cmd := &cobra.Command{
 		Use:         "pause [APP]",
 		Annotations: changes(access.Operator),
@@ -31,24 +23,17 @@ During a pause, a node that loses its lease still freezes or kills its apps. You
 commands still move apps, and an app that crashes still restarts on its node.`,
 		Example: `  regent pause --for 30m --reason "network maintenance"
   regent pause myapp`,
-		PreRunE: cobra.MatchAll(readApp(&r.App), readDuration(&r, &duration)),
-		RunE: t.giveOrder(&r, func(_, after *status.Document) string {
-			text := fmt.Sprintf("paused for %v", time.Duration(duration))
-			if p := findPause(after, r.App); p != nil {
-				text = explain.PauseSentence(*p, time.Local)
-			}
-			return text + "\n"
-		}),
+		PreRunE: cobra.MatchAll(readApp(&f.App), readDuration(&f.Action, &duration)),
+		RunE:    f.give,
 	}
 	cmd.Flags().Var(&duration, "for", "end the pause by itself after `DUR`")
-	addReasonFlag(cmd, &r)
-	t.bind(cmd)
+	addReasonFlag(cmd, &f.Action)
+	f.bind(cmd)
 	return cmd
 }
 
 func newResume() *cobra.Command {
-	var t target
-	r := service.Request{Verb: service.VerbResume}
+	f := orderFlags{Action: explain.Action{Verb: service.VerbResume}}
 	cmd := &cobra.Command{
 		Use:         "resume [APP]",
 		Annotations: changes(access.Operator),
@@ -60,38 +45,10 @@ If an app would then fail over to an incomplete copy of its data, the command ch
 unless you add --lose-data. When a pause ends by itself, such an app fails over as usual.`,
 		Example: `  regent resume
   regent resume myapp`,
-		PreRunE: readApp(&r.App),
-		RunE: t.giveOrder(&r, func(before, after *status.Document) string {
-			return resumedText(before, after, r.App)
-		}),
+		PreRunE: readApp(&f.App),
+		RunE:    f.give,
 	}
-	cmd.Flags().BoolVar(&r.LoseData, "lose-data", false, loseDataAtStart)
-	t.bind(cmd)
+	cmd.Flags().BoolVar(&f.LoseData, "lose-data", false, loseDataAtStart)
+	f.bind(cmd)
 	return cmd
-}
-
-// findPause returns the pause of an app, or that of the whole cluster if app is empty. It returns nil if
-// there is none. The status may be nil.
-func findPause(doc *status.Document, app policy.App) *status.Pause {
-	if doc != nil {
-		if i := slices.IndexFunc(doc.Pauses, func(p status.Pause) bool { return p.Order.Name == string(app) }); i >= 0 {
-			return &doc.Pauses[i]
-		}
-	}
-	return nil
-}
-
-func resumedText(before, after *status.Document, app policy.App) string {
-	var text strings.Builder
-	if p := findPause(before, app); p != nil {
-		fmt.Fprintf(&text, "resumed. %s\n", oneLine(status.HeldBack(p.HeldBack)))
-	} else {
-		text.WriteString("there was no such pause: no change\n")
-	}
-	if after != nil {
-		for _, p := range after.Pauses {
-			text.WriteString("still " + explain.PauseSentence(p, time.Local) + "\n")
-		}
-	}
-	return text.String()
 }

@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/policy/access"
-	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -36,7 +36,7 @@ To preview a change of the configuration, run: regent apply FILE --dry-run`,
 				return err
 			}
 			return t.runWithStatus(func(_ context.Context, _ *client, doc *status.Document) error {
-				if err := checkNodesExist(doc, down); err != nil {
+				if err := remote.CheckNodesExist(doc, down); err != nil {
 					return err
 				}
 				plan := explain.PlanFor(doc, down...)
@@ -64,22 +64,6 @@ func parseNodeList(flag string, names []string) (nodes []node.Name, _ error) {
 	}
 	slices.Sort(nodes)
 	return slices.Compact(nodes), nil
-}
-
-// checkNodesExist refuses a misspelled node. A forecast would say that nothing happens without that node.
-func checkNodesExist(d *status.Document, nodes []node.Name) error {
-	known := namesOf(d.KnownNodes())
-	for _, n := range nodes {
-		if slices.Contains(known, string(n)) {
-			continue
-		}
-		text := fmt.Sprintf("there is no node %q", n)
-		if similar := config.MostSimilar(string(n), known); similar != "" {
-			text += fmt.Sprintf(". Did you mean %q?", similar)
-		}
-		return failure("", "%s", text).withHint("to list the nodes, run: regent nodes --known")
-	}
-	return nil
 }
 
 func planText(p *explain.Plan, colours palette) string {

@@ -153,16 +153,6 @@ func TestVisibleNodes(t *testing.T) {
 	}
 }
 
-func TestNodesToStart(t *testing.T) {
-	d := document()
-	if got := fmt.Sprint(nodesToStart(d, &d.Apps[0])); got != "[node1@lxw]" {
-		t.Errorf("nodes for a local app: %s, want the visible ones that are up", got)
-	}
-	if got := fmt.Sprint(nodesToStart(d, &d.Apps[1])); got != "[node1@lxw]" {
-		t.Errorf("nodes for myapp: %s, want those of its list that are up", got)
-	}
-}
-
 func TestEventLine(t *testing.T) {
 	e := audit.Event{
 		Time: time.Date(2026, 1, 2, 15, 4, 5, 6e6, time.UTC), Type: audit.Takeover, App: "myapp", Node: "node1@lxw",

@@ -3,16 +3,13 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/regent/regent/bus"
-	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/explain"
@@ -20,9 +17,6 @@ import (
 	"github.com/regent/regent/policy/standby/rehearsal"
 	"github.com/regent/regent/policy/status"
 )
-
-// moveMax is how long the command waits for a move that it has not asked for.
-const moveMax = 2 * time.Minute
 
 type rehearseFlags struct {
 	target
@@ -75,19 +69,13 @@ The exit code is 0 if all standbys have passed, and 1 if one has failed or was s
 }
 
 func (f *rehearseFlags) rehearse(ctx context.Context, c *client) error {
-	doc, a, err := c.appStatus(ctx, f.app)
-	if err == nil && f.on != "" {
-		err = checkNodesExist(doc, []node.Name{f.on})
+	say := func(format string, n node.Name) { fmt.Fprintf(f.command.ErrOrStderr(), format, f.app, n) }
+	r := remote.Rehearsal{
+		Command: c.orders, App: f.app, Drained: f.drained,
+		Tries:   func(n node.Name) { say("rehearsing %s on %s\n", n) },
+		Returns: func(home node.Name) { say("waiting until %s is back on %s\n", home) },
 	}
-	if err != nil {
-		return err
-	}
-	if why := rehearsal.Refusal(doc, a, f.on); !doc.Quorum.OK {
-		return &ExitError{Code: exitNoCluster, What: "rehearse", Err: errors.New(why)}
-	} else if why != "" && !a.Rehearsing { // only the owner knows whether that rehearsal has just ended
-		return failure("rehearse", "%s", why)
-	}
-	report, err := f.askOwner(ctx, c, cmp.Or(a.Node, doc.Node), rehearsal.Plan, f.on)
+	a, report, err := r.Plan(ctx, f.on)
 	if err != nil {
 		return err
 	}
@@ -105,7 +93,7 @@ func (f *rehearseFlags) rehearse(ctx context.Context, c *client) error {
 				return err
 			}
 		}
-		err = f.tryEach(ctx, c, a, &report)
+		err = r.TryEach(ctx, a, &report)
 		_, _ = io.WriteString(progress, "\n")
 	}
 	if failed := printResult(f.command, report, rehearsalTable(report, paletteFor(f.command.OutOrStdout()))); err != nil || failed != nil {
@@ -115,85 +103,6 @@ func (f *rehearseFlags) rehearse(ctx context.Context, c *client) error {
 		return failure("rehearse", "%s", why)
 	}
 	return nil
-}
-
-func (f *rehearseFlags) askOwner(ctx context.Context, c *client, owner node.Name, step rehearsal.Step, on node.Name) (report rehearsal.Report, _ error) {
-	r := service.Request{Verb: service.VerbTakeover, App: f.app, Rehearse: &rehearsal.Request{Step: step, On: on, Drained: f.drained}}
-	err := c.svc.Do(ctx, owner, r, &report)
-	if err == nil && len(report.Rows) == 0 {
-		err = errors.New("the answer names no standby")
-	}
-	return report, requestError(owner, "rehearse", err)
-}
-
-// tryEach replaces the planned rows by their results.
-func (f *rehearseFlags) tryEach(ctx context.Context, c *client, a *status.App, report *rehearsal.Report) (err error) {
-	home, mayMove := report.Home, false
-	for i := range report.Rows {
-		row := &report.Rows[i]
-		if row.Result != rehearsal.Planned {
-			continue
-		} else if err != nil || report.Astray != "" {
-			row.Result, row.Cause = rehearsal.Skipped, "the rehearsal has ended early"
-			continue
-		}
-		fmt.Fprintf(f.command.ErrOrStderr(), "rehearsing %s on %s\n", f.app, row.Node)
-		quiet := waitsFor(ctx, step{expected: true}) // Ctrl-C leaves nothing half done
-		if mayMove {
-			home = f.awaitRest(ctx, c, home)
-		}
-		var one rehearsal.Report
-		one, err = f.askOwner(ctx, c, home, rehearsal.Run, row.Node)
-		quiet()
-		if refusal, ok := errors.AsType[*service.Error](err); ok && refusal.Code == service.CodeRefused {
-			row.Result, row.Cause, err = rehearsal.Skipped, refusal.Description, nil
-		} else if err == nil {
-			*row, report.Astray = one.Rows[0], one.Astray
-			mayMove = mayMove || row.Result == rehearsal.Passed && rehearsal.Aftermath(a, row.Node) != nil
-		} else {
-			row.Result, report.Astray = rehearsal.Interrupted, f.awaitReturn(ctx, c, home)
-			if ctx.Err() != nil {
-				err = failure("rehearse", "%s", cmp.Or(report.Astray, fmt.Sprintf("the rehearsal was interrupted, and %s runs on %s", f.app, home)))
-			}
-		}
-	}
-	return err
-}
-
-// awaitRest returns the app's owner once a better node has had the time to take the app, and the app may be rehearsed again.
-func (f *rehearseFlags) awaitRest(ctx context.Context, c *client, owner node.Name) node.Name {
-	const restFor = 3 * time.Second
-	ctx, cancel := c.withMoveTimeout(ctx)
-	defer cancel()
-	for since := time.Now(); time.Since(since) < restFor && bus.Sleep(ctx, retryPause); {
-		doc := c.statusOf(ctx, owner)
-		if a := doc.FindApp(f.app); a == nil {
-			break
-		} else if a.Node != owner || rehearsal.Refusal(doc, a, "") != "" {
-			owner, since = cmp.Or(a.Node, owner), time.Now()
-		}
-	}
-	return owner
-}
-
-// awaitReturn follows the owner, which takes the app back by itself. It returns why the app is not back, or "".
-func (f *rehearseFlags) awaitReturn(ctx context.Context, c *client, home node.Name) (astray string) {
-	ctx, cancel := c.withMoveTimeout(context.WithoutCancel(ctx))
-	defer cancel()
-	fmt.Fprintf(f.command.ErrOrStderr(), "waiting until %s is back on %s\n", f.app, home)
-	for silent := 0; silent < 3 && bus.Sleep(ctx, retryPause); {
-		switch a := c.statusOf(ctx, home).FindApp(f.app); {
-		case a == nil:
-			silent++
-		case a.Rehearsing:
-			silent = 0
-		case a.Node == home && a.State == status.AppRunning:
-			return ""
-		default:
-			return fmt.Sprintf("%s is not back on %s. See: regent why %[1]s", f.app, home)
-		}
-	}
-	return fmt.Sprintf("%s has not told that %s is back. See: regent why %[2]s", home, f.app)
 }
 
 func rehearsalPlan(r rehearsal.Report, a *status.App) string {

@@ -11,10 +11,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/regent/regent/bus"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/manager/local"
+	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/policy/appdata/leaving"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/status"
@@ -96,17 +96,12 @@ func serversOf(c *config.Config) (urls []string) {
 }
 
 // statusAfterHandOver waits a moment for apps that are on their way to another node.
-func (c *client) statusAfterHandOver(ctx context.Context, notes []unitNote) (*status.Document, error) {
-	for began := time.Now(); ; {
-		doc, err := c.status(ctx)
-		if err != nil {
-			return nil, err
-		}
-		moves := slices.ContainsFunc(notes, func(n unitNote) bool { return isOnItsWay(doc.FindApp(n.App)) })
-		if !moves || time.Since(began) > handOverMax || !bus.Sleep(ctx, retryPause) {
-			return doc, nil
-		}
-	}
+func (c *client) statusAfterHandOver(ctx context.Context, notes []unitNote) (doc *status.Document, err error) {
+	remote.AwaitWithin(ctx, handOverMax, func() bool {
+		doc, err = c.status(ctx)
+		return err != nil || !slices.ContainsFunc(notes, func(n unitNote) bool { return isOnItsWay(doc.FindApp(n.App)) })
+	})
+	return doc, err
 }
 
 // isOnItsWay reports whether an app should run, but no owner may have stamped its data yet.

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/kv"
+	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/policy/audit"
 )
 
@@ -78,11 +78,12 @@ func (c *client) retry(ctx context.Context, try func(context.Context) error) err
 	defer waitsFor(ctx, step{text: "the store"})()
 	ctx, cancel := context.WithTimeoutCause(ctx, service.QuorumMax, service.ErrNoQuorum)
 	defer cancel()
-	for {
-		if err := try(ctx); !unavailable(err) || !bus.Sleep(ctx, retryPause) {
-			return storeError(title(c.command), err)
-		}
-	}
+	var err error
+	remote.Await(ctx, func() bool {
+		err = try(ctx)
+		return !unavailable(err)
+	})
+	return storeError(title(c.command), err)
 }
 
 func unavailable(err error) bool {

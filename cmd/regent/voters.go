@@ -2,9 +2,7 @@ package main
 
 import (
 	"bufio"
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,7 +10,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/config"
@@ -23,7 +20,8 @@ import (
 
 func newVoters() *cobra.Command {
 	var t target
-	r := service.Request{Verb: service.VerbSetVoters}
+	var want []node.Name
+	var loseData bool
 	cmd := &cobra.Command{
 		Use:         "voters [NODE…]",
 		Annotations: changes(access.Viewer), // a change needs access.Admin
@@ -41,19 +39,19 @@ A majority of the voters must be up. If the majority is lost for good, run: rege
   regent voters regent@a regent@b regent@d`,
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			for _, arg := range args {
-				r.Voters = append(r.Voters, node.Name(arg))
+				want = append(want, node.Name(arg))
 			}
-			if len(args) > 0 || r.LoseData {
+			if len(args) > 0 || loseData {
 				t.needs = access.Admin
-				if r.Voters, err = voters.CheckList(r.Voters); err != nil {
+				if want, err = voters.CheckList(want); err != nil {
 					return usage("voters", "%w", err)
 				}
 			}
 			return t.run(forRequests, func(ctx context.Context, c *client) error {
 				if len(args) > 0 {
-					return c.changeVoters(ctx, r)
+					return c.changeVoters(ctx, want, loseData)
 				}
-				report, err := c.voterReport(ctx)
+				report, err := c.orders.VoterReport(ctx)
 				if err != nil {
 					return err
 				}
@@ -65,40 +63,10 @@ A majority of the voters must be up. If the majority is lost for good, run: rege
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&r.LoseData, "lose-data", false, "remove a dead voter even if it has the only replica of an app's stream")
+	cmd.Flags().BoolVar(&loseData, "lose-data", false, "remove a dead voter even if it has the only replica of an app's stream")
 	addJSONFlag(cmd)
 	t.bind(cmd)
 	return cmd
-}
-
-// findVoter returns a voter that is up.
-func (c *client) findVoter(ctx context.Context) (node.Name, status.Quorum, error) {
-	doc, err := c.status(ctx)
-	switch {
-	case err != nil:
-		return "", status.Quorum{}, err
-	case doc.Quorum.Mode == status.External:
-		return "", doc.Quorum, failure(title(c.command), "the cluster uses an external NATS, so it has no voters").withHint("to see the servers, run: regent doctor")
-	case slices.Contains(doc.Quorum.Up, doc.Node):
-		return doc.Node, doc.Quorum, nil
-	}
-	return cmp.Or(cmp.Or(doc.Quorum.Up...), node.Name(c.nc.ConnectedServerName())), doc.Quorum, nil
-}
-
-// voterReport asks until a voter answers. During a change, a voter may stop its server at any time.
-func (c *client) voterReport(ctx context.Context) (report voters.Report, _ error) {
-	for begun := time.Now(); ; {
-		n, _, err := c.findVoter(ctx)
-		if err != nil {
-			return report, err
-		}
-		attempt, cancel := context.WithTimeout(ctx, 2*service.AskMax)
-		err = c.svc.Call(attempt, n, service.Request{Verb: service.VerbVoters}, &report)
-		cancel()
-		if err == nil || service.Code(err) == service.CodeForbidden || time.Since(begun) > reachMax || !bus.Sleep(ctx, retryPause) {
-			return report, requestError(n, service.VerbVoters, err)
-		}
-	}
 }
 
 // voterAddresses returns the voters with their addresses, or nil if the first voter that is up does not name them.
@@ -114,58 +82,14 @@ func (c *client) voterAddresses(ctx context.Context, q status.Quorum) (all []con
 	return all
 }
 
-func (c *client) changeVoters(ctx context.Context, r service.Request) error {
-	n, quorum, err := c.findVoter(ctx)
-	if err != nil {
-		return err
-	}
-	if len(quorum.Up) < quorum.Needed() && !quorum.OK {
-		return &ExitError{
-			Code: exitNoCluster, What: "voters", Err: fmt.Errorf("no quorum: %s must be up for a change, but %s is down", status.Counted(quorum.Needed(), "voter"), voters.List(quorum.Down())),
-			Hint: "start a voter that is down. If they are lost for good, run: regent recover",
-		}
-	}
-	if e, failed := errors.AsType[*ExitError](c.ask(ctx, n, r, nil)); failed {
-		e.What = "voters"
-		return e
-	}
-	report, err := c.awaitVoters(ctx, r.Voters)
+func (c *client) changeVoters(ctx context.Context, want []node.Name, loseData bool) error {
+	report, err := c.orders.ChangeVoters(ctx, want, loseData)
 	if err != nil {
 		return err
 	}
 	advice := fmt.Sprintf("Now write the new voters into the configuration file on each machine:\n  servers: [%s]\n"+
-		"With an outdated file, a voter that loses its disk may start a second cluster.\n", status.Join(r.Voters, ", "))
+		"With an outdated file, a voter that loses its disk may start a second cluster.\n", status.Join(want, ", "))
 	return printResult(c.command, report, votersText(report, &status.Document{})+advice)
-}
-
-// awaitVoters waits until a change is done.
-func (c *client) awaitVoters(ctx context.Context, want []node.Name) (voters.Report, error) {
-	done := func() {}
-	defer func() { done() }()
-	for agreed := time.Now(); ; bus.Sleep(ctx, retryPause) {
-		report, err := c.voterReport(ctx)
-		var now []node.Name
-		for _, v := range report.Voters {
-			now = append(now, v.Node)
-		}
-		switch {
-		case ctx.Err() != nil:
-			return report, failure(title(c.command), "%w", context.Cause(ctx)).withHint("the cluster keeps working on the change. To watch it, run: regent voters")
-		case err != nil, len(report.Want) == 0 && slices.Equal(now, want):
-			return report, err
-		case slices.Equal(report.Want, want):
-			agreed = time.Now()
-		case time.Since(agreed) > reachMax/2: // a voter may hear of the change a moment later
-			return report, failure(title(c.command), "the cluster has other voters now: a new voter went down, or somebody else has changed them").
-				withHint("to see the voters, run: regent voters. To see the cause, run: regent events")
-		}
-		text, _ := strings.CutPrefix(report.Step, "waiting for ")
-		if text == report.Step {
-			text = strings.TrimSuffix("the change of voters: "+text, ": ")
-		}
-		done()
-		done = waitsFor(ctx, step{text: text})
-	}
 }
 
 // votersText takes from the status which voters are only suspect.
@@ -238,7 +162,7 @@ All apps start again, with much higher epochs. Afterwards, add voters with: rege
   regent recover --yes`,
 		RunE: func(*cobra.Command, []string) error {
 			return t.run(forRequests, func(ctx context.Context, c *client) error {
-				report, err := c.voterReport(ctx)
+				report, err := c.orders.VoterReport(ctx)
 				if err != nil {
 					return err
 				}
@@ -260,16 +184,8 @@ All apps start again, with much higher epochs. Afterwards, add voters with: rege
 }
 
 func (c *client) recover(ctx context.Context, n node.Name, yes bool) error {
-	var plan voters.Recovery
-	ask := func(confirmed []node.Name) error { // c.ask would wait for a quorum
-		for begun := time.Now(); ; {
-			err := c.svc.Call(ctx, n, service.Request{Verb: service.VerbRecover, Lost: confirmed}, &plan)
-			if service.Code(err) != service.CodeUnavailable || time.Since(begun) > reachMax || !bus.Sleep(ctx, retryPause) {
-				return requestError(n, service.VerbRecover, err)
-			}
-		}
-	}
-	if err := ask(nil); err != nil {
+	plan, err := c.orders.Recover(ctx, n, nil)
+	if err != nil {
 		return err
 	}
 	if err := printf(c.command, "%s", recoveryText(plan)); err != nil {
@@ -278,10 +194,10 @@ func (c *client) recover(ctx context.Context, n node.Name, yes bool) error {
 	if !yes && !c.confirmed(ctx, "Type yes to promise this and to recover: ") {
 		return failure("recover", "not confirmed, so nothing has changed").withHint("to recover without the question, run: regent recover --yes")
 	}
-	if err := ask(plan.Removed()); err != nil {
+	if plan, err = c.orders.Recover(ctx, n, plan.Removed()); err != nil {
 		return err
 	}
-	if _, err := c.awaitVoters(ctx, plan.Voters); err != nil {
+	if _, err := c.orders.AwaitVoters(ctx, plan.Voters); err != nil {
 		return err
 	}
 	return printf(c.command, "Recovered. The voters are now: %s. All apps stop, and start again when the old leases have ended.\n"+

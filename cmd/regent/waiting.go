@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"regexp"
@@ -12,14 +11,12 @@ import (
 	"sync"
 	"time"
 
-	"github.com/nats-io/nats.go"
 	"github.com/spf13/cobra"
 
 	"github.com/regent/regent/bus"
-	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
@@ -31,7 +28,6 @@ import (
 const (
 	noticeAfter = 2 * time.Second
 	noticeEvery = 500 * time.Millisecond // how often the reason is checked
-	pingMax     = 700 * time.Millisecond // a node that needs longer is reported as not answering
 )
 
 // step is one thing that a command waits for. All fields are optional.
@@ -176,30 +172,16 @@ func howToEnd(cmd *cobra.Command, connected bool, timeout time.Duration) string 
 	return "press Ctrl-C to stop waiting, or set a limit with --timeout DUR. " + after
 }
 
-// reason asks the cluster why the command has not finished. The result completes "waiting for". It names
-// the most basic problem: the connection, a silent node, the quorum, and then the apps.
+// reason asks the cluster why the command has not finished. The result completes "waiting for".
 func (w *waiter) reason(ctx context.Context, c *client, steps []*step) string {
 	what, nodes, app := w.subject(steps)
-	switch {
-	case c == nil:
+	if c == nil {
 		return what
-	case slices.ContainsFunc(steps, func(s *step) bool { return s.expected }):
-		return c.awaitedCopies(ctx)
-	case !c.nc.IsConnected():
-		return "NATS: the connection was lost, and the command connects again. Check that the nodes run"
 	}
-	if silent := c.silentNodes(ctx, nodes); len(silent) > 0 {
-		return status.Join(silent, ", ") + ": no answer. The node may be frozen, down or cut off. Check its process and its network"
+	if slices.ContainsFunc(steps, func(s *step) bool { return s.expected }) {
+		return c.orders.AwaitedCopies(ctx)
 	}
-	asked := slices.Concat(nodes, c.remote().NearNodes())
-	if len(asked) == 0 {
-		asked = c.remote().AllNodes(ctx)
-	}
-	doc, _ := c.remote().FirstStatus(ctx, asked, service.AskMax)
-	if doc == nil {
-		return what + ": no node answers. Check that the nodes run, and that --cluster is right"
-	}
-	return waitReason(doc, what, app)
+	return c.remote().WhyWaiting(ctx, what, nodes, app)
 }
 
 // subject returns what the command waits for, from its steps or else from its first argument.
@@ -226,46 +208,11 @@ func (w *waiter) subject(steps []*step) (what string, nodes []node.Name, app pol
 	return what, nodes, app
 }
 
-// waitReason explains a wait from the status. About apps it uses the sentences of "regent why".
-func waitReason(doc *status.Document, what string, app policy.App) string {
-	if !doc.Quorum.OK {
-		return "the voters: " + doc.Quorum.Problem()
-	}
-	const appsMax = 3
-	var moving []string
-	for i := range doc.Apps {
-		a := &doc.Apps[i]
-		inTransit := slices.Contains([]status.AppState{status.AppStarting, status.AppStopping, status.AppFailingOver}, a.State)
-		switch {
-		case awaitedCopies(*a) != "" && (app == "" && len(moving) < appsMax || a.Name == app || slices.Contains(a.Together, app)):
-			moving = append(moving, "The move waits for "+awaitedCopies(*a))
-		case a.InRun() && a.StatusText != "" && (a.Name == app || app == "" && len(moving) < appsMax || slices.Contains(a.Together, app) || app != "" && a.Follows == app): // a move waits for the run
-			moving = append(moving, fmt.Sprintf("%s on %s: %s. A move waits at most %v", a.Name, a.Node, status.OneLine(a.StatusText), cmp.Or(time.Duration(a.Job.Schedule.Timeout), time.Hour)))
-		case a.Name != app && (app != "" || !inTransit || len(moving) >= appsMax):
-		case a.State == status.AppStopping && a.StatusText != "":
-			moving = append(moving, fmt.Sprintf("%s is stopping on %s: %s", a.Name, a.Node, status.OneLine(a.StatusText)))
-		default:
-			why := explain.WhyOf(doc, a)
-			moving = append(moving, strings.Join(append([]string{why.Now, why.Rule}, why.Condition...), "; "))
-		}
-	}
-	if app == "" {
-		moving = append(moving, explain.RemarkLines(doc, func(_ status.Node, r status.Remark) bool {
-			return r.Kind == status.RemarkAdopting || r.Kind == status.RemarkStray
-		})...)
-	}
-	return strings.Join(append([]string{what}, moving...), ". ")
+// progress shows on standard error what happens in package remote.
+type progress struct{ command *cobra.Command }
+
+func (progress) Waits(ctx context.Context, w remote.Wait) (done func()) {
+	return waitsFor(ctx, step{text: w.Text, node: w.Node, app: w.App, expected: w.Expected})
 }
 
-// silentNodes returns the nodes that don't answer a ping.
-func (c *client) silentNodes(ctx context.Context, nodes []node.Name) []node.Name {
-	ctx, cancel := context.WithTimeout(ctx, pingMax)
-	defer cancel()
-	silent := async.Map(nodes, func(n node.Name) node.Name {
-		if _, err := c.nc.RequestWithContext(ctx, c.svc.Cluster.Ping(n), nil); errors.Is(err, context.DeadlineExceeded) || errors.Is(err, nats.ErrNoResponders) {
-			return n
-		}
-		return ""
-	})
-	return slices.DeleteFunc(silent, func(n node.Name) bool { return n == "" })
-}
+func (p progress) Warns(line string) { warnf(p.command, "%s", line) }

@@ -12,7 +12,6 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/kit/ownprocess"
@@ -53,12 +52,10 @@ func TestWaitingCommandSaysEachNewReason(t *testing.T) {
 	}
 	c := startCluster(t, "node1@lxw")
 	c.answer = func(node.Name, string, policy.App) error { return errBlocks }
-	var why explain.Why
 	c.status = func(d *status.Document) error {
 		for i := range d.Apps {
 			if a := &d.Apps[i]; a.Name == "myapp" {
 				a.State, a.Cause = status.AppStarting, status.CauseStarting
-				why = explain.WhyOf(d, a)
 			}
 		}
 		return nil
@@ -67,12 +64,6 @@ func TestWaitingCommandSaysEachNewReason(t *testing.T) {
 	expect("regent: waiting for node1@lxw to finish the command for myapp. ")
 	expect("hint: press Ctrl-C to stop waiting, or set a limit with --timeout DUR. The cluster may keep working")
 	c.mu.Lock()
-	doc := document()
-	doc.Quorum.OK = true
-	_ = c.status(doc)
-	if reason := waitReason(doc, "", "myapp"); !strings.Contains(reason, why.Now) || !strings.Contains(reason, why.Rule) {
-		t.Errorf("%q does not have the sentences of why: %+v", reason, why)
-	}
 	c.quorum = false
 	c.mu.Unlock()
 	expect("no quorum")

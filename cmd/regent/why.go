@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/regent/regent/kv"
+	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/explain"
@@ -43,7 +44,7 @@ With --without, the command says what would happen to the app if those nodes wen
 				if err != nil {
 					return err
 				}
-				a, err := requireApp(doc, app)
+				a, err := remote.RequireApp(doc, app)
 				if err != nil {
 					return err
 				}
@@ -51,7 +52,7 @@ With --without, the command says what would happen to the app if those nodes wen
 					return failure("why", "--without does not work for a name of regent run").withHint("the first standby takes over. To see it, run: regent why " + string(app))
 				}
 				if without != nil {
-					if err := checkNodesExist(doc, without); err != nil {
+					if err := remote.CheckNodesExist(doc, without); err != nil {
 						return err
 					}
 					why := explain.WhyWithout(doc, a, without)

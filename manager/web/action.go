@@ -28,7 +28,7 @@ import (
 // confirmView shows what an action will do. Live updates leave it alone, so that it does not change under the reader's finger.
 type confirmView struct {
 	explain.Action
-	Preview explain.Preview
+	Preview remote.Preview
 	Seal    string
 	Time    string // the field "for", as the person has typed it
 	Error   string // why the confirmation was refused
@@ -58,11 +58,8 @@ func (v *confirmView) head() head { return head{Template: "confirm", Title: v.Pr
 
 func (v *confirmView) update(_ context.Context, p remote.Picture, _ bool) bool {
 	if v.Seal == "" {
-		v.Preview = explain.PreviewOf(p.Document, v.Action)
-		v.Seal = remote.Seal(v.Preview)
-		if p.Outdated {
-			v.Preview.Refusal = "the cluster does not answer"
-		}
+		v.Preview = p.Preview(v.Action)
+		v.Seal = v.Preview.Seal()
 		v.Preview.Refusal = cmp.Or(v.denied, v.Preview.Refusal)
 	}
 	return false
@@ -82,9 +79,9 @@ func (p *Page) act(w http.ResponseWriter, v *visit) {
 		a := p.actions.running(v.Visitor, seal) // a double click
 		var err error
 		if a == nil {
-			var preview explain.Preview
-			if preview, err = client.Confirm(v.request.Context(), c.Action, seal); err == nil {
-				a, err = p.actions.start(v.Visitor, client, c.Action, preview)
+			var order *remote.Confirmed
+			if order, err = client.Confirm(v.request.Context(), c.Action, seal); err == nil {
+				a, err = p.actions.start(v.Visitor, c.Action, order)
 			}
 		}
 		if err == nil {
@@ -111,15 +108,16 @@ type actions struct {
 
 type action struct {
 	explain.Action
-	Preview explain.Preview
+	Preview remote.Preview
 	Began   time.Time
 
-	id     string
-	by     *Visitor
-	cancel context.CancelFunc
-	done   atomic.Bool
-	ended  time.Time // set before done, like err
-	err    error
+	id      string
+	by      *Visitor
+	cancel  context.CancelFunc
+	done    atomic.Bool
+	ended   time.Time // set before done, like outcome and err
+	outcome remote.Outcome
+	err     error
 }
 
 func (a *action) isDone() bool { return a.done.Load() }
@@ -134,10 +132,10 @@ func (as *actions) find(is func(*action) bool) *action {
 }
 
 func (as *actions) running(by *Visitor, seal string) *action {
-	return as.find(func(a *action) bool { return a.by == by && !a.isDone() && remote.Seal(a.Preview) == seal })
+	return as.find(func(a *action) bool { return a.by == by && !a.isDone() && a.Preview.Seal() == seal })
 }
 
-func (as *actions) start(by *Visitor, c remote.Client, what explain.Action, preview explain.Preview) (*action, error) {
+func (as *actions) start(by *Visitor, what explain.Action, order *remote.Confirmed) (*action, error) {
 	as.mu.Lock()
 	defer as.mu.Unlock()
 	if as.closed || len(slices.DeleteFunc(slices.Clone(as.all), (*action).isDone)) >= runningMax {
@@ -148,11 +146,11 @@ func (as *actions) start(by *Visitor, c remote.Client, what explain.Action, prev
 		as.all = slices.Delete(as.all, i, i+1)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	a := &action{Action: what, Preview: preview, Began: time.Now(), id: strings.ToLower(rand.Text()[:12]), by: by, cancel: cancel}
+	a := &action{Action: what, Preview: order.Preview, Began: time.Now(), id: strings.ToLower(rand.Text()[:12]), by: by, cancel: cancel}
 	as.all = append(as.all, a)
 	as.workers.Go(func() {
 		defer cancel()
-		a.err = c.Do(ctx, what, preview, by.User)
+		a.outcome, a.err = order.Do(ctx)
 		a.ended = time.Now()
 		a.done.Store(true)
 	})
@@ -177,6 +175,7 @@ type progressView struct {
 
 	Done, Unknown bool
 	Error         string
+	Warnings      []string
 	Took          time.Duration
 	Rows          []appRow
 	Events        []audit.Event
@@ -204,9 +203,10 @@ func (v *progressView) update(ctx context.Context, p remote.Picture, news bool) 
 	}
 	changed := v.isNew(p)
 	if !v.Done && v.isDone() {
-		v.Done, v.Unknown, v.Took, changed = true, errors.Is(v.err, remote.ErrUnknown), v.ended.Sub(v.Began), true
+		v.Done, v.Unknown, v.Took, changed = true, remote.Unfinished(v.err), v.ended.Sub(v.Began), true
+		v.Warnings = v.outcome.Warnings
 		if v.err != nil {
-			v.Error = v.err.Error()
+			v.Error = remote.Describe(v.err)
 		}
 	}
 	affects := func(app policy.App) bool { return app != "" && (app == v.App || slices.Contains(v.Preview.Apps, app)) }

@@ -163,11 +163,7 @@ func ifLost(p remote.Picture, a *status.App, n node.Name) (text string, hits boo
 type Offer struct{ Label, Link, Refusal string }
 
 func offer(p remote.Picture, label, verb string, a *status.App, n node.Name) Offer {
-	o := Offer{Label: label, Link: doLink(verb, a.Name, n), Refusal: explain.PreviewOf(p.Document, explain.Action{Verb: verb, App: a.Name, Node: n}).Refusal}
-	if p.Outdated {
-		o.Refusal = "the cluster does not answer"
-	}
-	return o
+	return Offer{Label: label, Link: doLink(verb, a.Name, n), Refusal: p.Preview(explain.Action{Verb: verb, App: a.Name, Node: n}).Refusal}
 }
 
 // withNewest adds the app's present epoch, if the history lacks it. That move has no steps.

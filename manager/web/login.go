@@ -39,6 +39,7 @@ type Visitor struct {
 // client sends requests in the person's name.
 func (v *Visitor) client(r *http.Request) remote.Client {
 	c := v.Watcher.Client
+	c.User = v.User
 	if v.For != nil {
 		asker := *v.For
 		asker.From = hostOf(r.RemoteAddr) + " through the page of " + asker.From

@@ -20,11 +20,19 @@ import (
 type Action struct {
 	Verb   string     // as on the command line
 	App    policy.App // for a pause, empty means all apps
-	Node   node.Name  // the target of a takeover, or the node to drain
+	Node   node.Name  // the target of a takeover, or the node of a drain, undrain, permit, accept or forget
+	On     node.Name  // start, stop, restart and reset: only this node acts; empty: the whole cluster
+	Type   policy.RestartType
 	For    time.Duration
 	Reason string
 
-	LoseData bool // the person accepts the loss that the preview names
+	LoseData       bool // the person accepts the loss that the preview names
+	Force          bool // drain: also stop the apps that no other node can run
+	NoWait         bool // undrain: don't wait for a voter's replica
+	Permitted      bool // permit: the node may run the app
+	Persist        bool // permit: keep the setting when the node restarts
+	AcceptSettings bool // reset: accept the settings that differ between the machines
+	ForgetPorts    bool // reset: forget which ports other nodes have reached
 }
 
 // Preview says what an action will do.
@@ -34,7 +42,6 @@ type Preview struct {
 	Warning string
 	Refusal string       // why the action is not possible now
 	Apps    []policy.App // the apps that will start, stop or move
-	Nodes   []node.Name  // the nodes that must get the request, one after the other
 
 	LosesData bool // the Warning names a loss, and the action needs Action.LoseData
 }
@@ -50,7 +57,7 @@ func (p *Preview) add(format string, args ...any) {
 
 // PreviewOf says what an action would do now.
 func PreviewOf(d *status.Document, action Action) Preview {
-	p := Preview{Title: action.title(), Nodes: []node.Name{NodeForOrders(d)}}
+	p := Preview{Title: action.title()}
 	a := d.FindApp(action.App)
 	switch verb := action.Verb; {
 	case !d.Quorum.OK:
@@ -126,7 +133,7 @@ func previewTakeover(d *status.Document, p *Preview, a *status.App, to node.Name
 	case a.Candidates[i].Rehearsal.Failed():
 		p.Refusal = fmt.Sprintf("%s can't take over: it has failed its rehearsal. %s", to, trouble.AfterFailedRehearsal(a.Name, to))
 	default:
-		p.Apps, p.Nodes = a.Group(), []node.Name{to}
+		p.Apps = a.Group()
 		if a.Candidates[i].Incomplete {
 			p.LosesData, p.Warning = true, wouldLose(a, to)+". "+trouble.MoveWithoutLoss(Mover(d, a))
 		} else if a.Node != "" && Copier(d, a) == trouble.ByRegent {
@@ -204,7 +211,7 @@ func previewStop(d *status.Document, p *Preview, a *status.App) {
 }
 
 func previewRestart(d *status.Document, p *Preview, a *status.App) {
-	if p.Nodes = a.Hosts(); len(p.Nodes) == 0 {
+	if len(a.Hosts()) == 0 {
 		p.Refusal = appSentence(a)
 		return
 	}
@@ -216,7 +223,7 @@ func previewRestart(d *status.Document, p *Preview, a *status.App) {
 	for _, job := range followersOf(d, a) {
 		p.add("a run of %s that is under way is interrupted", job.Name)
 	}
-	for _, n := range p.Nodes {
+	for _, n := range a.Hosts() {
 		for _, app := range p.Apps {
 			p.add("%s stops on %s, and starts there again. The app is down in between", app, n)
 		}

@@ -10,7 +10,6 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/job"
-	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/policy/trouble"
 )
@@ -61,7 +60,7 @@ func previewTrigger(d *status.Document, p *Preview, a *status.App) {
 	case a.InRun():
 		p.Refusal = runText(d, a.Job.Run) + " is still under way"
 	default:
-		p.Nodes, p.Apps = []node.Name{a.Node}, []policy.App{a.Name}
+		p.Apps = []policy.App{a.Name}
 		p.add("one run of %s starts on %s. The due times stay as they are", a.Name, a.Node)
 	}
 }

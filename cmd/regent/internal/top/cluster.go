@@ -27,7 +27,7 @@ type Options struct {
 type cluster interface {
 	why(ctx context.Context, p remote.Picture, a *status.App) []string
 	logs(ctx context.Context, p remote.Picture, a *status.App, tail *remote.LogTail) []string
-	do(ctx context.Context, a explain.Action, seen explain.Preview) error
+	do(ctx context.Context, a explain.Action, seen remote.Preview) (remote.Outcome, error)
 }
 
 // Remote is a real cluster.
@@ -76,10 +76,12 @@ func (r Remote) logs(ctx context.Context, p remote.Picture, a *status.App, tail 
 	return append(lines, tail.Warnings...)
 }
 
-func (r Remote) do(ctx context.Context, a explain.Action, seen explain.Preview) error {
-	preview, err := r.Confirm(ctx, a, remote.Seal(seen))
+func (r Remote) do(ctx context.Context, a explain.Action, seen remote.Preview) (remote.Outcome, error) {
+	client := r.Client
+	client.User = r.User
+	order, err := client.Confirm(ctx, a, seen.Seal())
 	if err != nil {
-		return err
+		return remote.Outcome{}, err
 	}
-	return r.Do(ctx, a, preview, r.User)
+	return order.Do(ctx)
 }

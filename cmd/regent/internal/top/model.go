@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	tea "charm.land/bubbletea/v2"
@@ -50,7 +51,7 @@ type model struct {
 	loading bool
 
 	action  explain.Action
-	preview explain.Preview
+	preview remote.Preview
 	message string // the progress or result of the last action, or why a key did nothing
 }
 
@@ -64,8 +65,9 @@ type (
 		lines []string
 	}
 	doneMsg struct {
-		title string
-		err   error
+		title   string
+		outcome remote.Outcome
+		err     error
 	}
 	tickMsg struct{} // redraws the age of the picture
 )
@@ -253,25 +255,26 @@ func (m *model) askDrain(n node.Name) {
 
 func (m *model) ask(a explain.Action) {
 	m.open(confirm)
-	if m.action, m.preview = a, explain.PreviewOf(m.picture.Document, a); m.picture.Outdated {
-		m.preview.Refusal = "the cluster does not answer"
-	}
+	m.action, m.preview = a, m.picture.Preview(a)
 }
 
 func (m *model) start() tea.Cmd {
 	action, seen := m.action, m.preview
 	m.open(m.list)
 	m.message = seen.Title + ": the cluster is working on it"
-	return func() tea.Msg { return doneMsg{seen.Title, m.cluster.do(m.ctx, action, seen)} }
+	return func() tea.Msg {
+		outcome, err := m.cluster.do(m.ctx, action, seen)
+		return doneMsg{seen.Title, outcome, err}
+	}
 }
 
 func (m *model) finish(d doneMsg) {
 	switch {
 	case d.err == nil:
-		m.message = d.title + ": done"
+		m.message = strings.Join(append([]string{d.title + ": done"}, d.outcome.Warnings...), ". Careful: ")
 	case errors.Is(d.err, remote.ErrChanged):
 		m.message = d.title + ": nothing was done, because the cluster has changed since the preview. Press the key again"
 	default:
-		m.message = d.title + ": " + d.err.Error()
+		m.message = d.title + ": " + remote.Describe(d.err)
 	}
 }

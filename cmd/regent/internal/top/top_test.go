@@ -35,9 +35,9 @@ func (recorder) logs(context.Context, remote.Picture, *status.App, *remote.LogTa
 	return []string{strings.Repeat(hostile, 50)}
 }
 
-func (r recorder) do(_ context.Context, a explain.Action, _ explain.Preview) error {
+func (r recorder) do(_ context.Context, a explain.Action, _ remote.Preview) (remote.Outcome, error) {
 	r <- a
-	return nil
+	return remote.Outcome{}, nil
 }
 
 // crowd returns 200 apps on 50 nodes. The health check of one app fails.

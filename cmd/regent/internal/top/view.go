@@ -169,6 +169,9 @@ func (m *model) longText() []line {
 		if p.Warning != "" {
 			lines = append(lines, m.wrap(explain.Warning, "Careful: "+p.Warning)...)
 		}
+		for _, note := range p.Notes {
+			lines = append(lines, m.wrap(explain.Warning, "Careful: "+note)...)
+		}
 		lines = append(lines, m.wrap(explain.Normal, "", fmt.Sprintf("What will happen (%s):", status.Counted(len(p.Steps), "step")))...)
 		for _, step := range p.Steps {
 			lines = append(lines, m.wrap(explain.Normal, "- "+step)...)

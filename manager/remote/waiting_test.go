@@ -1,10 +1,13 @@
-package main
+package remote
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/appdata"
+	"github.com/regent/regent/policy/explain"
+	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/kit/troubled"
 )
 
@@ -20,5 +23,15 @@ func TestACommandSaysThatItWaitsForACopy(t *testing.T) {
 		if got := waitReason(d, "n1@h", app); got != want {
 			t.Errorf("for the app %q: %s", app, got)
 		}
+	}
+}
+
+func TestAWaitForAnAppHasTheSentencesOfWhy(t *testing.T) {
+	d := troubled.Well()
+	a := &d.Apps[0]
+	a.State, a.Cause = status.AppStarting, status.CauseStarting
+	why := explain.WhyOf(d, a)
+	if reason := waitReason(d, "", a.Name); !strings.Contains(reason, why.Now) || !strings.Contains(reason, why.Rule) {
+		t.Errorf("%q does not have the sentences of why: %+v", reason, why)
 	}
 }

@@ -1,4 +1,4 @@
-package main
+package remote
 
 import (
 	"context"
@@ -18,20 +18,20 @@ const clientsMax = announce.Patience + 2*announce.RunMax
 
 // awaitClients follows a move, until the new owner has run the key "announce" of the app's group with success.
 // The status is from before the move, and may be nil.
-func (c *client) awaitClients(ctx context.Context, before *status.Document, app policy.App, owner node.Name) error {
+func (c *Command) awaitClients(ctx context.Context, before *status.Document, app policy.App, owner node.Name) error {
 	fail := func(format string, args ...any) error {
-		return failure(title(c.command), format, args...).withHint("see: regent why " + string(app))
+		return failure(c.Name, format, args...).withHint("see: regent why " + string(app))
 	}
-	doc := c.statusOf(ctx, owner)
+	doc := c.StatusOf(ctx, owner)
 	awaited := append(announcers(before, app), announcers(doc, app)...) // a member shows the key only while it runs
 	if len(awaited) == 0 {
 		return nil
 	}
-	defer waitsFor(ctx, step{text: fmt.Sprintf("the command announce on %s", owner), app: app})()
+	defer c.waits(ctx, Wait{Text: fmt.Sprintf("the command announce on %s", owner), App: app})()
 	hasKey := map[policy.App]bool{} // on the new owner
-	for began := time.Now(); time.Since(began) < clientsMax; doc = c.statusOf(ctx, owner) {
+	for began := time.Now(); time.Since(began) < clientsMax; doc = c.StatusOf(ctx, owner) {
 		if doc == nil { // the owner may be lost
-			doc, _ = c.status(ctx) // then the next round tries again
+			doc, _ = c.AwaitStatus(ctx) // then the next round tries again
 		}
 		done := 0
 		for _, name := range awaited {
@@ -56,7 +56,7 @@ func (c *client) awaitClients(ctx context.Context, before *status.Document, app 
 		if done == len(awaited) {
 			return nil
 		}
-		if !bus.Sleep(ctx, retryPause) {
+		if !bus.Sleep(ctx, RetryPause) {
 			return context.Cause(ctx)
 		}
 	}
@@ -81,7 +81,7 @@ func announcers(doc *status.Document, app policy.App) (names []policy.App) {
 }
 
 // awaitClientsOfDrain is awaitClients for each app that has left a node. The second status may be nil.
-func (c *client) awaitClientsOfDrain(ctx context.Context, before, after *status.Document, n node.Name) error {
+func (c *Command) awaitClientsOfDrain(ctx context.Context, before, after *status.Document, n node.Name) error {
 	for _, was := range before.Apps {
 		now := after.FindApp(was.Name)
 		if now == nil || now.Node == "" || now.Node == n {

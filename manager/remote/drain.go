@@ -1,0 +1,233 @@
+package remote
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/explain"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
+	"github.com/regent/regent/policy/voters"
+)
+
+// drain moves all apps off a node, and keeps them off.
+type drain struct{ usual }
+
+func (drain) refresh(ctx context.Context, o *Order) error {
+	o.Before = o.c.withFreshSettings(ctx, o.Before, func(a *status.App) bool { return a.Node == o.Node })
+	return nil
+}
+
+// warnings names the differences of the nodes that would get the apps.
+func (drain) warnings(o *Order) (lines []string) {
+	successors := explain.Successors(o.Before, o.Node)
+	for _, a := range o.Before.Apps {
+		for _, equals := range a.Nodes {
+			if slices.Contains(equals, successors[a.Name]) { // any of them may get the app
+				for _, each := range equals {
+					lines = append(lines, unlikeLines(o.Before, a.Name, each)...)
+				}
+			}
+		}
+	}
+	return lines
+}
+
+func (drain) request(a explain.Action) service.Request {
+	return service.Request{Verb: service.VerbDrain, Node: a.Node, ForMS: a.For.Milliseconds(), Reason: a.Reason, Force: a.Force, LoseData: a.LoseData}
+}
+
+func (drain) do(ctx context.Context, o *Order) error {
+	err := o.c.askAny(ctx, o.Before, o.request())
+	if errors.Is(err, machine.RefuseLosesData) { // the other apps have moved
+		if after, _ := o.c.AwaitStatus(ctx); after != nil {
+			o.reach(Drained{Node: o.Node, Before: o.Before, After: after, Partly: true})
+		}
+	}
+	return err
+}
+
+func (drain) await(ctx context.Context, o *Order) error {
+	after := o.c.statusAfter(ctx, o.Before)
+	unfollowed := o.c.awaitClientsOfDrain(ctx, o.Before, after, o.Node)
+	o.reach(Drained{Node: o.Node, Before: o.Before, After: after})
+	return unfollowed
+}
+
+// DrainPlan is the dry run of a drain. The error says why the drain would fail; the text may still be set.
+func (o *Order) DrainPlan() (text string, _ error) {
+	doc := o.Before
+	if !slices.ContainsFunc(doc.KnownNodes(), func(n status.Node) bool { return n.Name == o.Node }) {
+		return "", fmt.Errorf("there is no node %q: %w", o.Node, service.ErrNoNode)
+	}
+	if !doc.Quorum.OK {
+		return "", noQuorumError(doc, "drain")
+	}
+	steps, cause := explain.StepsOfDrain(doc, policy.Order{Name: string(o.Node), Force: o.Force, LoseData: o.LoseData})
+	text = strings.Join(steps, "\n") + "\n" + quorumWarning(doc, o.Node)
+	if cause != "" {
+		return text, failure("drain", "the drain would be refused").withHint(fmt.Sprintf("to see why, run: regent why %s. To stop such apps, add --force", cause))
+	}
+	if staying := staysWithData(doc, o.Node); !o.Force && !o.LoseData && staying != nil {
+		return text, failure("drain", "some apps would stay").withHint(trouble.MoveWithoutLoss(explain.Mover(doc, staying)) + ". To accept the loss, add --lose-data")
+	}
+	return text, nil
+}
+
+// staysWithData returns an app of node n that has only standbys with incomplete copies, or nil.
+func staysWithData(doc *status.Document, n node.Name) *status.App {
+	successors := explain.Successors(doc, n)
+	for i, a := range doc.Apps {
+		if a.Node == n && a.DataOn != "" && successors[a.Name] == "" {
+			return &doc.Apps[i]
+		}
+	}
+	return nil
+}
+
+// Drained is the result of a drain.
+type Drained struct {
+	Node          node.Name
+	Before, After *status.Document // After is nil if no node has answered
+	Partly        bool             // an app has stayed with its data
+}
+
+// Text says where the apps have gone, and whether the node may stop now.
+func (d Drained) Text() string {
+	before, after, n := d.Before, d.After, d.Node
+	if d.Partly {
+		return movesText(before, after, n) + quorumWarning(after, n)
+	}
+	var text strings.Builder
+	text.WriteString(movesText(before, after, n))
+	state := "it runs no app"
+	if after != nil && mayRunLocalAppsUnseen(after, n) {
+		state = "it does not answer. If it is only cut off, its local apps run until it is back"
+	}
+	fmt.Fprintf(&text, "%s is drained: %s. To end that, run: regent undrain %[1]s\n", n, state)
+	if after == nil {
+		return text.String()
+	}
+	if drain := after.FindNode(n).Drain; drain != nil && drain.Until != 0 {
+		fmt.Fprintf(&text, "the drain ends by itself at %s\n", before.TimeText(drain.Until))
+	}
+	return text.String() + quorumWarning(after, n)
+}
+
+// movesText says where the apps of node n have gone. The status after the drain may be nil.
+func movesText(before, after *status.Document, n node.Name) string {
+	var text strings.Builder
+	unseen := after != nil && mayRunLocalAppsUnseen(after, n)
+	for _, was := range before.Apps {
+		now := after.FindApp(was.Name)
+		switch {
+		case slices.Contains(was.RunningOn, n) && !unseen:
+			fmt.Fprintf(&text, "%s has stopped on %s: it is a local app\n", was.Name, n)
+		case now == nil || now.Node == was.Node || was.Node != n && (was.Node != "" || now.From != n):
+		case now.Node == "":
+			fmt.Fprintf(&text, "%s has left %s, and runs nowhere. See: regent why %[1]s\n", was.Name, n)
+		default:
+			fmt.Fprintf(&text, "%s has moved to %s%s\n", was.Name, now.Node, lagText(lagOf(&was, now.Node)))
+		}
+	}
+	return text.String()
+}
+
+// quorumWarning returns a line if the quorum needs node n, and else "".
+func quorumWarning(doc *status.Document, n node.Name) string {
+	if problem := explain.QuorumLoss(doc, n); problem != "" {
+		return fmt.Sprintf("WARNING: don't stop %s now, because %s\n", n, problem)
+	}
+	return ""
+}
+
+func mayRunLocalAppsUnseen(doc *status.Document, name node.Name) bool {
+	state := doc.FindNode(name).State
+	return (state == status.NodeSuspect || state == status.NodeDown) && slices.ContainsFunc(doc.Apps, func(a status.App) bool { return a.Local() })
+}
+
+// undrain lets a node run apps again.
+type undrain struct{ usual }
+
+// warnings names the data that the apps would not find if they moved back.
+func (undrain) warnings(o *Order) (lines []string) {
+	for i := range o.Before.Apps {
+		if a := &o.Before.Apps[i]; a.Node != o.Node && slices.Contains(slices.Concat(a.Nodes...), o.Node) {
+			lines = append(lines, storageLines(o.Before, a)...)
+		}
+	}
+	return lines
+}
+
+func (undrain) request(a explain.Action) service.Request {
+	return service.Request{Verb: service.VerbUndrain, Node: a.Node, LoseData: a.LoseData}
+}
+
+func (undrain) do(ctx context.Context, o *Order) error {
+	if err := o.c.askAny(ctx, o.Before, o.request()); err != nil {
+		return err
+	}
+	was := o.Before.FindNode(o.Node)
+	o.reach(Undrained{Node: o.Node, NoChange: was.Name != "" && !was.Drained})
+	return nil
+}
+
+// voterDownMax is how long the command waits for a voter that does not run. A copy may take any time.
+const voterDownMax = time.Minute
+
+// await returns when the next voter may stop: this one is up and has a complete copy, or it is no longer a voter.
+func (undrain) await(ctx context.Context, o *Order) error {
+	n := o.Node
+	if o.NoWait || !slices.Contains(o.Before.Quorum.Voters, n) {
+		return nil
+	}
+	defer o.c.waits(ctx, Wait{Text: string(n) + " to be a voter with a complete replica"})()
+	for seen := time.Now(); ; async.Sleep(ctx, RetryPause) {
+		report, err := o.c.VoterReport(ctx)
+		i := slices.IndexFunc(report.Voters, func(v voters.Voter) bool { return v.Node == n })
+		switch {
+		case ctx.Err() != nil:
+			return failure("undrain", "%s is not drained, but it is no full voter yet: %w", n, context.Cause(ctx)).withHint("stop no other voter now. To go on waiting, run this command again")
+		case err != nil || i < 0:
+			return err
+		case report.Quorum && report.Voters[i].Complete:
+			o.reach(FullVoter{Node: n})
+			return nil
+		case report.Voters[i].Up:
+			seen = time.Now()
+		case time.Since(seen) > voterDownMax:
+			return failure("undrain", "%s is not drained, but it is down", n).withHint("stop no other voter now. Start that node, and run this command again")
+		}
+	}
+}
+
+// Undrained is the first result of an undrain.
+type Undrained struct {
+	Node     node.Name
+	NoChange bool // the node was not drained
+}
+
+// Text says what happens next.
+func (u Undrained) Text() string {
+	if u.NoChange {
+		return fmt.Sprintf("%s was not drained: no change\n", u.Node)
+	}
+	return fmt.Sprintf("%s may run apps again. Apps that prefer this node move back, unless a pause, failback or a takeover holds them. To watch them, run: regent status --watch\n", u.Node)
+}
+
+// FullVoter is the second result of the undrain of a voter.
+type FullVoter struct{ Node node.Name }
+
+// Text says that the voter counts again.
+func (v FullVoter) Text() string {
+	return fmt.Sprintf("%s is a full voter: it is up, and its replica is complete\n", v.Node)
+}

@@ -1,0 +1,150 @@
+package remote
+
+import (
+	"context"
+	"slices"
+
+	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/policy/explain"
+	"github.com/regent/regent/policy/status"
+)
+
+// Each order takes one path, whoever gives it:
+//
+//	PreviewOf   says what would happen, from a status alone
+//	Prepare     reads the cluster, refuses what can't work, and warns
+//	Order.Do    sends the requests, waits until the order is done, and returns the outcome
+//
+// A screen that has shown a preview calls Confirm in place of Prepare. The files that are named after verbs have their parts of these steps.
+
+// These verbs of the command line have no request of their own. The others are those of package service.
+const (
+	VerbTrigger = "trigger"
+	VerbAccept  = "accept"
+)
+
+var verbs = map[string]verb{
+	service.VerbStart:    start{},
+	service.VerbStop:     stop{},
+	service.VerbRestart:  restart{},
+	service.VerbTakeover: takeover{},
+	service.VerbPermit:   permit{},
+	service.VerbReset:    reset{},
+	service.VerbDrain:    drain{},
+	service.VerbUndrain:  undrain{},
+	service.VerbPause:    pause{},
+	service.VerbResume:   resume{},
+	service.VerbForget:   forget{},
+	VerbTrigger:          trigger{},
+	VerbAccept:           accept{},
+}
+
+// verb has the steps of an order, in their sequence. Only read, refresh, do and await talk to the cluster.
+type verb interface {
+	read(context.Context, *Command, explain.Action) (*status.Document, error)
+	refresh(context.Context, *Order) error // updates Order.Before where a plain status is not good enough
+	check(*Order) error
+	warnings(*Order) []string
+	request(explain.Action) service.Request
+	do(context.Context, *Order) error
+	await(context.Context, *Order) error // for what follows after the nodes have answered
+}
+
+// usual has the steps that a verb may leave out.
+type usual struct{}
+
+func (usual) read(ctx context.Context, c *Command, _ explain.Action) (*status.Document, error) {
+	return c.AwaitStatus(ctx)
+}
+
+func (usual) refresh(context.Context, *Order) error { return nil }
+func (usual) check(*Order) error                    { return nil }
+func (usual) warnings(*Order) []string              { return nil }
+func (usual) await(context.Context, *Order) error   { return nil }
+
+// aboutApp is like usual, for a verb whose app must exist.
+type aboutApp struct{ usual }
+
+func (aboutApp) read(ctx context.Context, c *Command, a explain.Action) (*status.Document, error) {
+	doc, _, err := c.AppStatus(ctx, a.App)
+	return doc, err
+}
+
+func verbOf(a explain.Action) verb {
+	if a.On != "" {
+		return onOneNode{verb: verbs[a.Verb]}
+	}
+	return verbs[a.Verb]
+}
+
+// Order is an action that is ready to be carried out once.
+type Order struct {
+	explain.Action
+	Before *status.Document // may be nil if the action names the node that gets the request
+
+	c         *Command
+	previewed int // so many of the command's warnings were in the preview
+	results   []Result
+	reached   func(Result)
+}
+
+// Result is one thing that an order has achieved. Each verb has its own types.
+type Result interface {
+	Text() string // whole lines
+}
+
+// Outcome is what an order has achieved, also if it has failed after that.
+type Outcome struct {
+	Results  []Result
+	Warnings []string // without those of a confirmed preview
+}
+
+// app returns the app as it was before the order, or nil.
+func (o *Order) app() *status.App { return o.Before.FindApp(o.App) }
+
+func (o *Order) request() service.Request { return verbOf(o.Action).request(o.Action) }
+
+func (o *Order) reach(r Result) {
+	o.results = append(o.results, r)
+	if o.reached != nil {
+		o.reached(r)
+	}
+}
+
+// Prepare checks an action, and gives its warnings. It changes nothing.
+func (c *Command) Prepare(ctx context.Context, a explain.Action) (*Order, error) {
+	doc, err := verbOf(a).read(ctx, c, a)
+	if err != nil {
+		return nil, err
+	}
+	return c.prepare(ctx, doc, a)
+}
+
+func (c *Command) prepare(ctx context.Context, doc *status.Document, a explain.Action) (*Order, error) {
+	c.first.CompareAndSwap(nil, doc)
+	v, o := verbOf(a), &Order{Action: a, Before: doc, c: c}
+	if err := v.refresh(ctx, o); err != nil {
+		return nil, err
+	}
+	if err := v.check(o); err != nil {
+		return nil, err
+	}
+	if err := o.request().CheckOrder(); err != nil {
+		return nil, &Error{Kind: Invalid, What: a.Verb, Err: err}
+	}
+	c.warn(v.warnings(o)...)
+	return o, nil
+}
+
+// Do carries the order out, and waits until it is done. reached() gets each result as soon as it is known; it may be nil.
+func (o *Order) Do(ctx context.Context, reached func(Result)) (Outcome, error) {
+	o.reached = reached
+	v := verbOf(o.Action)
+	err := v.do(ctx, o)
+	if err == nil {
+		err = v.await(ctx, o)
+	}
+	o.c.mu.Lock()
+	defer o.c.mu.Unlock()
+	return Outcome{Results: o.results, Warnings: slices.Clone(o.c.warnings[o.previewed:])}, err
+}

@@ -180,6 +180,7 @@ const (
 	RefuseNoNode         RefusalKind = "unknown node"
 	RefuseNodeInUse      RefusalKind = "node in use"
 	RefuseShorter        RefusalKind = "another command lasts longer"
+	RefuseOlder          RefusalKind = "older node" // a node lacks the capability for the command
 	RefuseNoVerb         RefusalKind = "unknown verb"
 	RefuseGivenUp        RefusalKind = "given up" // not written in time, or the caller has gone
 )

@@ -105,14 +105,19 @@ func (o *Options) complete() (err error) {
 	if o.Config.Watchdog != "" && (o.Warden == unstable.WardenOff || o.Shared || runtime.GOOS != "linux") {
 		return errors.New("a watchdog needs Linux and a warden. Remove the key watchdog, or don't use --warden off")
 	}
+	if err := o.check(); err != nil {
+		return err
+	}
 	if o.DataDir == "" {
-		o.DataDir, err = unstable.DefaultDataDir(node.Name(o.Name))
+		if o.DataDir, err = unstable.DefaultDataDir(node.Name(o.Name)); err != nil {
+			return err
+		}
 	}
 	o.DataDir = private.InVolume(o.DataDir)
-	if o.NATS.Server != "" && err == nil {
+	if o.NATS.Server != "" {
 		o.NATS, err = o.NATS.Checked()
 	}
-	return cmp.Or(o.check(), err)
+	return err
 }
 
 // accessOf returns the settings of the key "nats".

@@ -1,7 +1,6 @@
 package manager
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,7 +29,7 @@ func (n unstableNode) Call(ctx context.Context, c machine.Command) error {
 	}
 	err := n.agent.Call(ctx, c)
 	if err == nil && c.Verb == machine.VerbReset {
-		err = cmp.Or(n.jobs.Reset(ctx, c.App), n.standbys.Reset(ctx, c.App))
+		err = errors.Join(n.jobs.Reset(ctx, c.App), n.standbys.Reset(ctx, c.App))
 	}
 	if errors.Is(err, machine.RefuseNoVerb) {
 		return fmt.Errorf("%w: %w", ErrOptions, err)

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -148,8 +147,11 @@ func (f *nodeFlags) run(cmd *cobra.Command) error {
 	ctx := cmd.Context()
 	hangups, stopCatching := catchHangups()
 	defer stopCatching()
+	if err := f.parse(cmd.OutOrStdout(), outliveOutput(cmd)); err != nil {
+		return usage("node", "%w", err)
+	}
 	hosts, err := hostList(os.Getenv("REGENT_HOSTS"), f.hosts)
-	if err := cmp.Or(f.parse(cmd.OutOrStdout(), outliveOutput(cmd)), err); err != nil {
+	if err != nil {
 		return usage("node", "%w", err)
 	}
 	if err := f.loadConfig(ctx, hosts); errors.Is(err, errInterrupted) {

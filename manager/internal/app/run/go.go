@@ -199,7 +199,10 @@ func (a *goApp) runPhase(phase policy.Phase) error {
 	case a.ctx.Err() != nil:
 		return context.Cause(a.ctx)
 	}
-	return cmp.Or(starter.StartPhase(a.ctx, phase, a.start), context.Cause(a.ctx))
+	if err := starter.StartPhase(a.ctx, phase, a.start); err != nil {
+		return err
+	}
+	return context.Cause(a.ctx)
 }
 
 // awaitEnd waits until a started app ends by itself, is stopped or is killed. Then it calls PrepStop,

@@ -13,11 +13,11 @@ const (
 	FunctionEcho  = "echo"      // returns its argument
 	FunctionNode  = "node"      // returns the node's name
 	FunctionNames = "functions" // returns the names of the node's functions
-	FunctionInbox = "inbox"     // returns the messages sent to the process "inbox", oldest first
-	InboxName     = "inbox"
+	functionInbox = "inbox"     // returns the messages sent to the process "inbox", oldest first
+	inboxName     = "inbox"
 )
 
-// InboxEntry is one of the messages that FunctionInbox returns.
+// InboxEntry is one of the messages that functionInbox returns.
 type InboxEntry struct {
 	From  *PID            `json:"from"` // nil: the sender is not a process
 	Value json.RawMessage `json:"value"`
@@ -39,12 +39,12 @@ func (s *System) addBuiltIns() {
 			defer s.mu.Unlock()
 			return slices.Sorted(maps.Keys(s.functions)), nil
 		}},
-		FunctionInbox: {run: func(ctx context.Context, self *Self, _ Payload) (any, error) {
-			return Call[Payload](ctx, self, Name{Name: InboxName}, "read")
+		functionInbox: {run: func(ctx context.Context, self *Self, _ Payload) (any, error) {
+			return Call[Payload](ctx, self, Name{Name: inboxName}, "read")
 		}},
 	}
 	inbox := function{Server(runInbox), Mailbox{Messages: inboxMessages, Bytes: 1 << 20, Full: FullDropOld}}
-	_ = s.start(inbox, Payload{}, returnAddress{}).Register(InboxName) // the name is still free
+	_ = s.start(inbox, Payload{}, returnAddress{}).Register(inboxName) // the name is still free
 }
 
 // runInbox stores the latest messages until the node ends.

@@ -19,7 +19,7 @@ func TestWaitingAndDemonitorGroup(t *testing.T) {
 			}
 			_ = self.Send(ctx, Name{Name: "nobody"}, 0)
 			synctest.Wait()
-			if waiting, dropped := self.Waiting(); waiting != 3 || dropped != 3 || a.Stats().NoProcess != 1 {
+			if waiting, dropped := len(self.box.queue)-self.box.head, a.Stats().Dropped; waiting != 3 || dropped != 3 || a.Stats().NoProcess != 1 {
 				t.Errorf("%d messages wait, and %d were dropped; %+v", waiting, dropped, a.Stats())
 			}
 		})

@@ -196,8 +196,8 @@ func (r *reader) numbered(f *frame) {
 	switch codec := r.text(codecNameMax); string(codec) { // the usual names need no allocation
 	case CodecJSON:
 		f.payload.Codec = CodecJSON
-	case CodecRaw:
-		f.payload.Codec = CodecRaw
+	case codecRaw:
+		f.payload.Codec = codecRaw
 	default:
 		f.payload.Codec = string(codec)
 	}

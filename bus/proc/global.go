@@ -105,7 +105,7 @@ func (s *System) isFree(ctx context.Context, h Holder) (free bool, err error) {
 	answer := make(chan Message, 1)
 	_, err = s.Go(func(_ context.Context, self *Self) error {
 		self.Monitor(ctx, h.PID)
-		ctx, cancel := context.WithTimeout(ctx, s.TickTime())
+		ctx, cancel := context.WithTimeout(ctx, s.currentTickTime())
 		defer cancel()
 		m, err := self.Receive(ctx)
 		answer <- m

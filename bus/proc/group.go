@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 )
 
@@ -168,17 +167,6 @@ func (s *System) LocalMembers(group string) []PID {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.loopback.pids(s.loopback.groups[group])
-}
-
-// Groups returns the names of all groups with members, sorted (OTP: pg:which_groups/0).
-func (s *System) Groups() []string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	all := maps.Clone(s.loopback.groups)
-	for _, c := range s.conns {
-		maps.Copy(all, c.groups)
-	}
-	return slices.Sorted(maps.Keys(all))
 }
 
 // MonitorGroup returns the members of a group. From now on the process gets Joined and Left for

@@ -33,7 +33,7 @@ func TestParsePIDAcceptsOnlyThePrintedForm(t *testing.T) {
 		"", "<", "<>>", "n1@h/l/1", "<n1@h/l/1", "<n1@h/l/0>", "<n1@h/l/01>", "<n1@h/l/-1>", "<n1@h/l/18446744073709551616>",
 		"<n1@h//1>", "<n1/l/1>", "<n1@h/l/1/2>", "<n1@h/a b/1>", "<" + strings.Repeat("x", 300) + "@h/l/1>", "<n1@h/" + strings.Repeat("l", 65) + "/1>",
 	} {
-		if p, err := ParsePID(s); !errors.Is(err, ErrPID) {
+		if p, err := ParsePID(s); !errors.Is(err, errPID) {
 			t.Errorf("%q: %v, %v", s, p, err)
 		}
 	}

@@ -226,7 +226,7 @@ func (s *System) tick(now time.Time) {
 	}
 	for _, c := range s.conns {
 		neverConfirmed := c.state == connUnconfirmed && now.Sub(c.openedAt) > handshakeTimeout
-		if neverConfirmed || !c.stream.probe(now, s.TickTime()) {
+		if neverConfirmed || !c.stream.probe(now, s.currentTickTime()) {
 			c.reset(TickTimeout)
 		}
 	}

@@ -316,8 +316,8 @@ func TestGroups(t *testing.T) {
 			if m := next[Left](t, ctx, self); !slices.Equal(m.Members, []PID{far}) {
 				t.Errorf("%+v", m)
 			}
-			if g := a.Groups(); len(g) != 0 {
-				t.Errorf("groups: %v", g)
+			if members := a.Members("g"); len(members) != 0 {
+				t.Errorf("members: %v", members)
 			}
 			if err := self.Join("bad name"); !errors.Is(err, ErrName) {
 				t.Errorf("%v", err)

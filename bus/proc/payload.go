@@ -29,7 +29,7 @@ type Raw []byte
 // Names of the built-in codecs.
 const (
 	CodecJSON = "json"
-	CodecRaw  = "raw"
+	codecRaw  = "raw"
 )
 
 // Decode decodes the payload into v, which must be a pointer. Errors wrap ErrPayload.
@@ -37,7 +37,7 @@ func (p Payload) Decode(v any) (err error) {
 	switch {
 	case p.Codec == CodecJSON:
 		err = json.Unmarshal(p.Data, v)
-	case p.Codec == CodecRaw:
+	case p.Codec == codecRaw:
 		err = decodeRaw(p.Data, v)
 	case p.codecs[p.Codec] != nil:
 		err = p.codecs[p.Codec].Decode(p.Data, v)
@@ -85,7 +85,7 @@ func (p *Self) encode(v any) (Payload, error) {
 	case Payload:
 		return v, checkCodecName(v.Codec)
 	case Raw:
-		return Payload{Codec: CodecRaw, Data: v}, nil
+		return Payload{Codec: codecRaw, Data: v}, nil
 	}
 	name, encode := CodecJSON, json.Marshal
 	if c := p.s.opts.Codec; c != nil {

@@ -43,8 +43,8 @@ func (p PID) String() string {
 	return "<" + string(p.Node) + "/" + string(p.RunID) + "/" + strconv.FormatUint(p.Serial, 10) + ">"
 }
 
-// ErrPID is wrapped by every error of ParsePID.
-var ErrPID = errors.New("invalid PID")
+// errPID is wrapped by every error of ParsePID.
+var errPID = errors.New("invalid PID")
 
 // ParsePID reads the output of PID.String.
 func ParsePID(s string) (PID, error) {
@@ -59,7 +59,7 @@ func ParsePID(s string) (PID, error) {
 			return p, nil
 		}
 	}
-	return PID{}, fmt.Errorf("%w %.80q: expected <NODE/RUNID/SERIAL>", ErrPID, s)
+	return PID{}, fmt.Errorf("%w %.80q: expected <NODE/RUNID/SERIAL>", errPID, s)
 }
 
 // MarshalText encodes a PID, for example in JSON.

@@ -161,11 +161,11 @@ func TestBuiltInFunctions(t *testing.T) {
 			t.Errorf("node: %v, %v", v, err)
 		}
 		for _, v := range []any{"hello", 7, Raw("bytes")} {
-			if err := a.Send(ctx, Name{InboxName, n2}, v); err != nil {
+			if err := a.Send(ctx, Name{inboxName, n2}, v); err != nil {
 				t.Error(err)
 			}
 		}
-		got, err := Apply[[]InboxEntry](ctx, a, n2, FunctionInbox, nil)
+		got, err := Apply[[]InboxEntry](ctx, a, n2, functionInbox, nil)
 		if err != nil || len(got) != 3 || string(got[0].Value) != `"hello"` || string(got[1].Value) != "7" || string(got[2].Value) != `"bytes"` {
 			t.Errorf("inbox: %s, %v", got, err)
 		}

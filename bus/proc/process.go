@@ -58,7 +58,6 @@ type Self struct {
 
 	ended       bool // the process has ended, although its function may still be running
 	trapExit    bool
-	dropped     uint64 // messages that did not fit into the mailbox
 	names       []string
 	globals     []string
 	groups      []string // a group is listed once for each Join

@@ -154,7 +154,7 @@ func (c *conn) acknowledge() {
 	}
 	c.stream.hold(true)
 	go func() {
-		box.waitForReader(c.s.ctx, min(500*time.Millisecond, c.s.TickTime()/4))
+		box.waitForReader(c.s.ctx, min(500*time.Millisecond, c.s.currentTickTime()/4))
 		c.stream.hold(false)
 		c.stream.acknowledge()
 	}()

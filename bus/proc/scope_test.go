@@ -83,7 +83,7 @@ func TestScopeEndsAllThatItHasStarted(t *testing.T) {
 				t.Errorf("a start after the end: %v", err)
 			}
 		}
-		if _, err := Call[any](t.Context(), scoped, Name{InboxName, "n2@h"}, "read"); err != nil {
+		if _, err := Call[any](t.Context(), scoped, Name{inboxName, "n2@h"}, "read"); err != nil {
 			t.Errorf("a call after the end: %v", err)
 		}
 		n2.locked(func() {

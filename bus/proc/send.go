@@ -69,7 +69,7 @@ func (p *Self) address(ctx context.Context, to Dest, f *frame) (*conn, error) {
 		}
 		return c, err
 	}
-	return nil, fmt.Errorf("%w: %w", ErrNoProc, ErrPID)
+	return nil, fmt.Errorf("%w: %w", ErrNoProc, errPID)
 }
 
 func (s *System) receiver(f *frame) *Self {
@@ -98,7 +98,6 @@ func (p *Self) deliver(m Message) (crowded bool) {
 	dropped, crowded := p.box.put(m)
 	for _, m := range dropped {
 		p.s.stats.Dropped++
-		p.dropped++
 		if p.box.limit.Full == FullExit {
 			p.terminate(MailboxFull)
 		} else if r, ok := m.(*Request); ok {
@@ -106,14 +105,6 @@ func (p *Self) deliver(m Message) (crowded bool) {
 		}
 	}
 	return crowded
-}
-
-// Waiting returns how many messages are in the mailbox, and how many were dropped because it was full.
-func (p *Self) Waiting() (waiting int, dropped uint64) {
-	p.s.locked(func() { dropped = p.dropped })
-	p.box.mu.Lock()
-	defer p.box.mu.Unlock()
-	return len(p.box.queue) - p.box.head, dropped
 }
 
 // Receive returns the oldest message. If there is none, it waits. The error is the cause of ctx, or

@@ -201,7 +201,7 @@ func sampleBatch(conn uint64, frames ...frame) []byte {
 
 // FuzzBatch checks that no input on an open connection causes a panic or invents frames.
 func FuzzBatch(f *testing.F) {
-	ok := frame{op: opSend, conn: 1, number: 1, to: 1, payload: Payload{Codec: CodecRaw, Data: []byte("x")}}
+	ok := frame{op: opSend, conn: 1, number: 1, to: 1, payload: Payload{Codec: codecRaw, Data: []byte("x")}}
 	for _, b := range [][]byte{
 		sampleBatch(1), sampleBatch(1, ok, ok), sampleBatch(1, frame{op: opProbe, conn: 1, node: n1}),
 		sampleBatch(1, frame{op: opBatch, conn: 1, number: 1}), append(sampleBatch(1, ok), 0, 0, 0, 9, 1),

@@ -131,14 +131,13 @@ func (s *System) RunID() RunID { return s.opts.RunID }
 // SetTickTime changes Options.TickTime (OTP: net_kernel:set_net_ticktime/1). The minimum is 100 ms.
 func (s *System) SetTickTime(d time.Duration) { s.tickTime.Store(int64(max(d, 100*time.Millisecond))) }
 
-// TickTime returns the current tick time.
-func (s *System) TickTime() time.Duration { return time.Duration(s.tickTime.Load()) }
+func (s *System) currentTickTime() time.Duration { return time.Duration(s.tickTime.Load()) }
 
 // Run watches the other nodes until ctx ends. Then it ends all processes with the reason Shutdown,
 // closes the connections, and waits up to two seconds for the functions of the processes.
 func (s *System) Run(ctx context.Context) {
 	// Several probes must fit into the tick time, because some may be lost.
-	for bus.SleepToBeat(ctx, min(s.TickTime()/8, s.opts.Suspicion/3)) {
+	for bus.SleepToBeat(ctx, min(s.currentTickTime()/8, s.opts.Suspicion/3)) {
 		s.tick(time.Now())
 	}
 	s.locked(s.close)

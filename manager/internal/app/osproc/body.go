@@ -22,6 +22,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/checkup"
 	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/resource/service"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -193,7 +194,7 @@ func (b unitBody) call(s run.Start, login NATS, _ identity) (execCall, error) {
 }
 
 func (b unitBody) sealed() samehost.Unit {
-	if b.Kind == unit.Oneshot { // a seal would kill its ExecStop
+	if b.Kind == service.Oneshot { // a seal would kill its ExecStop
 		return ""
 	}
 	return b.viaStandIn.sealed()
@@ -205,7 +206,7 @@ func (b unitBody) start(i *run.Instance, c *child, call execCall, detach func() 
 		if i.Killed() == nil { // systemd passes a stop on by itself, but a kill may follow
 			<-i.Gone()
 		}
-		if b.Kind == unit.Daemon && i.Killed() != nil {
+		if b.Kind == service.Daemon && i.Killed() != nil {
 			unit.HaltBound(b.Unit)
 		}
 	})
@@ -225,4 +226,4 @@ func (b unitBody) start(i *run.Instance, c *child, call execCall, detach func() 
 
 func (unitBody) keep(ctx context.Context, k unit.Keeper) { k.Keep(ctx) }
 func (b unitBody) mayRun() bool                          { return unit.MayRun(b.Unit) }
-func (unitBody) stopError(end *os.ProcessState) error    { return unit.StopError(end.ExitCode()) }
+func (unitBody) stopError(end *os.ProcessState) error    { return service.StopError(end.ExitCode()) }

@@ -13,6 +13,7 @@ import (
 	"github.com/regent/regent/manager/local/samehost"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/resource/service"
 )
 
 func TestHelperGetsTheSettingsOfEachKind(t *testing.T) {
@@ -34,8 +35,8 @@ func TestHelperGetsTheSettingsOfEachKind(t *testing.T) {
 	}{
 		{Command{App: config.App{Command: []string{"true", "", "\xff"}, Env: env}}, nil, ""},
 		{Command{App: daemon}, unit.StandIn{App: daemon}, "db.service"},
-		{Command{App: daemon, Kind: unit.Oneshot}, unit.StandIn{App: daemon, Kind: unit.Oneshot}, ""},
-		{Command{App: job, Kind: unit.Job}, unit.StandIn{App: job, Kind: unit.Job}, "db.service"},
+		{Command{App: daemon, Kind: service.Oneshot}, unit.StandIn{App: daemon, Kind: service.Oneshot}, ""},
+		{Command{App: job, Kind: service.Job}, unit.StandIn{App: job, Kind: service.Job}, "db.service"},
 		{Command{App: project}, compose.StandIn{App: project}, "web.compose"},
 	} {
 		b := c.command.body()

@@ -16,9 +16,9 @@ import (
 
 	"github.com/regent/regent/internal/host/logins"
 	"github.com/regent/regent/manager/internal/app/run"
-	"github.com/regent/regent/manager/internal/resource/unit"
 	"github.com/regent/regent/policy/checkup"
 	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/resource/service"
 )
 
 // ErrNoCommand means that a Command is empty.
@@ -38,7 +38,7 @@ type Command struct {
 	config.App
 
 	// Kind is the kind of Unit for which the node has prepared. A oneshot unit needs a Cleanup with this Unit.
-	Kind unit.Kind
+	Kind service.Kind
 	// Routine lets Examine use answers of the last minute. It has no effect on a start.
 	Routine bool
 }

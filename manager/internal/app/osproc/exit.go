@@ -14,7 +14,8 @@ import (
 
 	"github.com/regent/regent/manager/internal/app/run"
 	"github.com/regent/regent/manager/internal/resource/compose"
-	"github.com/regent/regent/manager/internal/resource/unit"
+	"github.com/regent/regent/policy/resource/project"
+	"github.com/regent/regent/policy/resource/service"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -28,11 +29,11 @@ func (c *child) exitOf(state *os.ProcessState, ran time.Duration, left, isDaemon
 		e.Status, how = 128+int(wait.Signal()), fmt.Sprintf("by signal %d (%v)", wait.Signal(), wait.Signal())
 	}
 	if compose.IsName(string(c.group.Unit)) { // the stand-in of a project says why it has ended
-		if e.Cause.CrashLoop = compose.IsCrashLoop(e.Status); compose.IsUnhealthy(e.Status) {
+		if e.Cause.CrashLoop = project.IsCrashLoop(e.Status); project.IsUnhealthy(e.Status) {
 			e.Cause.Kind = status.ExitUnhealthy
 		}
 	}
-	if isDaemon && unit.HasFinished(e.Status) {
+	if isDaemon && service.HasFinished(e.Status) {
 		e.UnitFinished, e.Status, how = true, 1, "with status 0"
 	}
 	e.Reason = status.EndedAfter(ran) + " " + how + c.whyStandInEnded()
@@ -61,7 +62,7 @@ func (c *child) whyStandInEnded() string {
 }
 
 func (c Command) isDaemonUnit() bool {
-	return c.Unit != "" && c.Compose == "" && (c.Kind == "" || c.Kind == unit.Daemon)
+	return c.Unit != "" && c.Compose == "" && (c.Kind == "" || c.Kind == service.Daemon)
 }
 
 // leftProcesses reports whether the command's first process has left other processes running.

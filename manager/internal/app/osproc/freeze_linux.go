@@ -12,6 +12,7 @@ import (
 	"github.com/regent/regent/manager/internal/resource/compose"
 	"github.com/regent/regent/manager/internal/resource/unit"
 	"github.com/regent/regent/manager/local/samehost"
+	"github.com/regent/regent/policy/resource/service"
 )
 
 func (programBody) freezer(c *child, hasPauses bool) run.Freezer {
@@ -75,7 +76,7 @@ func (f programFreezer) freezeGroup(ctx context.Context) error {
 }
 
 func (b unitBody) freezer(*child, bool) run.Freezer {
-	if b.Kind != unit.Daemon || !systemdHasFreezer() {
+	if b.Kind != service.Daemon || !systemdHasFreezer() {
 		return nil
 	}
 	return unitFreezer{cgroup.Slice(samehost.Unit(b.Unit).Cgroup()), b.Unit}

@@ -13,6 +13,7 @@ import (
 	"github.com/regent/regent/manager/internal/resource/compose"
 	"github.com/regent/regent/manager/internal/resource/unit"
 	"github.com/regent/regent/manager/local/samehost"
+	"github.com/regent/regent/policy/resource/service"
 )
 
 // thawer is a Groups with a process of its own: see warden.Client.ThawAt.
@@ -59,7 +60,7 @@ func (b unitBody) lid(i *run.Instance, _ *child) (cgroup.Dir, pauseLimit) {
 		if !async.Closed(i.Started()) {
 			return 0, pause.ErrStarting
 		}
-		if b.Kind != unit.Job && unit.Interruption(b.Unit) != "" {
+		if b.Kind != service.Job && unit.Interruption(b.Unit) != "" {
 			return 0, errInterrupted
 		}
 		return watchdog.pauseMax(i.Ending())

@@ -14,6 +14,7 @@ import (
 	"github.com/regent/regent/manager/internal/resource/unit"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/checkup"
+	"github.com/regent/regent/policy/resource/project"
 )
 
 // projectBody lets Docker run Command.Compose.
@@ -102,4 +103,4 @@ func (b projectBody) keep(ctx context.Context, k unit.Keeper) {
 }
 
 func (b projectBody) mayRun() bool                       { return b.Project().MayRun() }
-func (projectBody) stopError(end *os.ProcessState) error { return compose.StopError(end.ExitCode()) }
+func (projectBody) stopError(end *os.ProcessState) error { return project.StopError(end.ExitCode()) }

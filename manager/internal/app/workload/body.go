@@ -11,6 +11,7 @@ import (
 	systemdunit "github.com/regent/regent/manager/internal/resource/unit"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/resource/service"
 )
 
 // body is the part of an app that runs.
@@ -145,11 +146,11 @@ func (b none) runner(s *site) run.Runner {
 func (d Definition) process() osproc.Command {
 	c := osproc.Command{App: d.App, Routine: d.Routine}
 	if d.Schedule.IsSet() {
-		c.Kind = systemdunit.Job
+		c.Kind = service.Job
 	} else if d.IsOneshot() {
-		c.Kind = systemdunit.Oneshot
+		c.Kind = service.Oneshot
 	} else if d.NodeRun != "" {
-		c.Kind = systemdunit.Daemon
+		c.Kind = service.Daemon
 	}
 	return c
 }

@@ -7,7 +7,7 @@
 //
 // Docker restarts nothing. The stand-in restarts a failed service, and that start passes the same gate as the first.
 //
-// The rules are in decide.go, which has no I/O. The other files read the facts, and carry out the steps.
+// The rules are in package policy/resource/project. This package reads the facts, and carries out the steps.
 package compose
 
 import (

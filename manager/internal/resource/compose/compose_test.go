@@ -11,6 +11,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/regent/regent/policy/resource/project"
 )
 
 func decode[T any](t *testing.T, text string) (v T) {
@@ -45,15 +47,15 @@ func TestWhichServicesMayFinish(t *testing.T) {
 		m.Services[name].image.Config.Healthcheck.Test = []string{"CMD", "true"}
 	}
 	for ran, want := range map[time.Duration]string{time.Second: "always cache deployed server shop watched", time.Hour: "always cache deployed seed server shop watched"} {
-		if got := strings.Join(slices.DeleteFunc(m.names(), func(name string) bool { return m.purposeOf(name).mayFinish(ran) }), " "); got != want {
+		if got := strings.Join(slices.DeleteFunc(m.names(), func(name string) bool { return m.purposeOf(name).MayFinish(ran) }), " "); got != want {
 			t.Errorf("after %v, %s must keep running, want %s", ran, got, want)
 		}
 	}
 	m = modelOf(t, `services: {dns: {network_mode: host}, task: {network_mode: host, restart: "no"}}`)
-	if !m.purposeOf("dns").servesOn(socket{port: 53}) || m.purposeOf("task").servesOn(socket{port: 53}) {
+	if !m.purposeOf("dns").ServesOn(project.Socket{Port: 53}) || m.purposeOf("task").ServesOn(project.Socket{Port: 53}) {
 		t.Error(`in the machine's network, an open port makes a server unless the file says restart: "no"`)
 	}
-	if (purpose{passed: true}).mayFinish(0) || (purpose{listens: true}).mayFinish(0) || !(purpose{listens: true, awaited: true}).mayFinish(0) {
+	if (project.Purpose{Passed: true}).MayFinish(0) || (project.Purpose{Listens: true}).MayFinish(0) || !(project.Purpose{Listens: true, Awaited: true}).MayFinish(0) {
 		t.Error("a service that has served must keep running, unless another waits for its completion")
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/regent/regent/policy/resource/project"
 	"github.com/regent/regent/policy/trouble"
 )
 
@@ -25,8 +26,8 @@ const (
 type member struct {
 	Container // as Docker has last described it
 	phase     phase
-	purpose   purpose
-	crashes   crashes
+	purpose   project.Purpose
+	crashes   project.Crashes
 	streak    trouble.ShortRuns
 
 	failure    error     // the last one
@@ -55,17 +56,17 @@ func (m *member) lacksPass() bool {
 
 // isChecked leaves out a borrowed healthcheck until it has passed, as that of a web server never does in a worker.
 func (m *member) isChecked() bool {
-	return m.Healthcheck.isSet() && (!m.purpose.borrowsCheck || m.purpose.passed)
+	return m.Healthcheck.isSet() && (!m.purpose.BorrowsCheck || m.purpose.Passed)
 }
 
 // recovers reports whether the container has been restarted, and has not shown yet that it works.
 // One without a healthcheck can never show that, so its time is short.
 func (m *member) recovers(now time.Time, startTimeout time.Duration) bool {
-	limit := cmp.Or(startTimeout, waitForOther)
+	limit := cmp.Or(startTimeout, project.WaitForOther)
 	if m.isChecked() {
-		limit = cmp.Or(startTimeout, waitForNeeded)
+		limit = cmp.Or(startTimeout, project.WaitForNeeded)
 	}
-	restarted := m.failure != nil || m.purpose.passed
+	restarted := m.failure != nil || m.purpose.Passed
 	return m.phase == down || m.phase == running && restarted && !m.passedAt.Equal(m.State.StartedAt) && now.Sub(m.State.StartedAt) < limit
 }
 
@@ -85,8 +86,8 @@ func (m *member) state(now time.Time) string {
 	case m.State.Health.Status != "":
 		text += ", " + m.State.Health.Status
 	}
-	if m.crashes.restarts > 0 {
-		text += fmt.Sprintf(", restarts: %d", m.crashes.restarts)
+	if m.crashes.Restarts > 0 {
+		text += fmt.Sprintf(", restarts: %d", m.crashes.Restarts)
 	}
 	return text
 }
@@ -116,33 +117,33 @@ func newMembers(in StandIn, m Model, containers []Container, last Report) member
 }
 
 // fail notes the failure of a container, and returns the remedy with the pause before it.
-func (ms *members) fail(m *member, e containerEnd, now time.Time) (remedy, time.Duration) {
+func (ms *members) fail(m *member, e project.ContainerEnd, now time.Time) (project.Remedy, time.Duration) {
 	own := m.Labels.Service
 	hasGuests := slices.ContainsFunc(ms.model.names(), func(guest string) bool { return ms.model.livesIn(guest, own) })
-	if ms.Restart.Always && e.isClean() && !hasGuests && !m.streak.Ended(e.ran) {
+	if ms.Restart.Always && e.IsClean() && !hasGuests && !m.streak.Ended(e.Ran) {
 		m.failure = nil
-		return restartAlone, 0
+		return project.RestartAlone, 0
 	}
-	if m.phase, m.failure = down, e.failure(); e.ran >= ms.Restart.Within {
+	if m.phase, m.failure = down, e.Failure(); e.Ran >= ms.Restart.Within {
 		m.steadyFrom = m.State.StartedAt
 	}
 	m.failedAt = [...]time.Time{m.failedAt[1], m.failedAt[2], now}
 	if hasGuests {
-		return restartApp, 0
+		return project.RestartApp, 0
 	}
 	waits := slices.ContainsFunc(ms.all, func(other *member) bool {
 		its, age := other.Labels.Service, now.Sub(other.State.StartedAt)
-		s := sibling{
-			needed: ms.model.dependsOn(own, its), dependent: ms.model.dependsOn(its, own),
-			unsteady: other.crashes.inRow > 1 && (other.phase == down || age < ms.Restart.Within),
+		s := project.Sibling{
+			Needed: ms.model.dependsOn(own, its), Dependent: ms.model.dependsOn(its, own),
+			Unsteady: other.crashes.InRow > 1 && (other.phase == down || age < ms.Restart.Within),
 		}
 		if other.phase != down && !other.stopping {
-			s.age, s.sufficed = age, m.steadyFrom.After(other.State.StartedAt)
-			s.settled = other.phase != running || other.State.Health.Status == "healthy"
+			s.Age, s.Sufficed = age, m.steadyFrom.After(other.State.StartedAt)
+			s.Settled = other.phase != running || other.State.Health.Status == "healthy"
 		}
-		return own != its && s.mayBeAwaited(ms.Checks.StartTimeout)
+		return own != its && s.MayBeAwaited(ms.Checks.StartTimeout)
 	})
-	return m.crashes.count(e, ms.model.restartRule(m.Labels.Service), crashLimit{ms.Restart.Max, ms.Restart.Within, ms.Restart.Backoff}, waits)
+	return m.crashes.Count(e, ms.model.restartRule(m.Labels.Service), project.CrashLimit{ms.Restart.Max, ms.Restart.Within, ms.Restart.Backoff}, waits)
 }
 
 // stranded returns an error if somebody has restarted a service without those that live in its namespaces.
@@ -150,7 +151,7 @@ func (ms *members) stranded(now time.Time) error {
 	for _, guest := range ms.all {
 		for _, host := range ms.all {
 			since := host.State.StartedAt
-			if guest.phase == running && guest.State.StartedAt.Before(since) && now.Sub(since) > guest.Grace()+relapseMax && ms.model.livesIn(guest.Labels.Service, host.Labels.Service) {
+			if guest.phase == running && guest.State.StartedAt.Before(since) && now.Sub(since) > guest.Grace()+project.RelapseMax && ms.model.livesIn(guest.Labels.Service, host.Labels.Service) {
 				return fmt.Errorf("the service %s has lost the namespace of %s, which has restarted", guest.Labels.Service, host.Labels.Service)
 			}
 		}
@@ -160,18 +161,18 @@ func (ms *members) stranded(now time.Time) error {
 
 // isIll reports whether the container's healthcheck ends the app.
 func (ms *members) isIll(m *member, now time.Time) bool {
-	return m.phase == running && !m.illSince.IsZero() && m.isChecked() && illness{
-		ownReady: ms.Checks.Ready.IsSet(), ownHealth: ms.Checks.Health.IsSet(), passed: m.purpose.passed, relapse: ms.relapse == m.Labels.Service, lasted: now.Sub(m.illSince),
-		recovers: slices.ContainsFunc(ms.all, func(other *member) bool {
+	return m.phase == running && !m.illSince.IsZero() && m.isChecked() && project.Illness{
+		OwnReady: ms.Checks.Ready.IsSet(), OwnHealth: ms.Checks.Health.IsSet(), Passed: m.purpose.Passed, Relapse: ms.relapse == m.Labels.Service, Lasted: now.Sub(m.illSince),
+		Recovers: slices.ContainsFunc(ms.all, func(other *member) bool {
 			return (other == m || ms.model.dependsOn(m.Labels.Service, other.Labels.Service)) && other.recovers(now, ms.Checks.StartTimeout)
 		}),
-	}.endsApp()
+	}.EndsApp()
 }
 
 // isRestlessSidecar reports whether nothing is known to need the container, and it restarts so often that the app's own health
 // check might never reach a verdict. The files alone can't tell a sidecar from a database that no depends_on names.
 func (ms *members) isRestlessSidecar(m *member, now time.Time) bool {
-	return ms.model.maybeSidecar(m.Labels.Service) && now.Sub(m.failedAt[0]) < 2*max(ms.Checks.StartTimeout, waitForNeeded)
+	return ms.model.maybeSidecar(m.Labels.Service) && now.Sub(m.failedAt[0]) < 2*max(ms.Checks.StartTimeout, project.WaitForNeeded)
 }
 
 // isSteady reports whether the container has been running for a while, and nothing about it is in doubt.
@@ -220,14 +221,14 @@ func (ms *members) report(now time.Time, runs func(Container) bool) (r Report) {
 			awaited, r.AllRun = "the service "+name+" does not run", false
 		case m.lacksPass():
 			awaited = "the service " + name + " has not passed its healthcheck"
-			if m.purpose.passed && !m.passedAt.Equal(m.State.StartedAt) && !ms.Checks.Health.IsSet() { // after a restart
+			if m.purpose.Passed && !m.passedAt.Equal(m.State.StartedAt) && !ms.Checks.Health.IsSet() { // after a restart
 				r.Down = cmp.Or(r.Down, awaited+" since its restart")
 			}
 		}
 		r.Awaited = cmp.Or(r.Awaited, m.downText(now), awaited)
 		if ms.isIll(m, now) {
 			r.Unhealthy = cmp.Or(r.Unhealthy, m.Labels.Service)
-		} else if m.purpose.passed && !m.illSince.IsZero() && !ms.Checks.Health.IsSet() { // excused, but not well
+		} else if m.purpose.Passed && !m.illSince.IsZero() && !ms.Checks.Health.IsSet() { // excused, but not well
 			r.Down = cmp.Or(r.Down, "the service "+name+" is unhealthy")
 		}
 	}

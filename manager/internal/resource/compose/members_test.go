@@ -6,6 +6,7 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/resource/project"
 )
 
 // scene is an instance in virtual time, all of whose services have just started.
@@ -43,9 +44,9 @@ func (s *scene) start(m *member) {
 	}
 }
 
-func (s *scene) run(m *member, d time.Duration) remedy {
+func (s *scene) run(m *member, d time.Duration) project.Remedy {
 	s.now = s.now.Add(d)
-	next, pause := s.fail(m, containerEnd{exited: true, code: 1, ran: s.now.Sub(m.State.StartedAt)}, s.now)
+	next, pause := s.fail(m, project.ContainerEnd{Exited: true, Code: 1, Ran: s.now.Sub(m.State.StartedAt)}, s.now)
 	s.now = s.now.Add(pause)
 	s.start(m)
 	return next
@@ -54,13 +55,13 @@ func (s *scene) run(m *member, d time.Duration) remedy {
 // loop lets the services crash in turn, and returns after how long the app gives up.
 func (s *scene) loop(all ...*member) time.Duration {
 	begin := s.now
-	for i := 0; s.run(all[i%len(all)], 10*time.Millisecond) == restartAlone && s.now.Sub(begin) < time.Hour; i++ {
+	for i := 0; s.run(all[i%len(all)], 10*time.Millisecond) == project.RestartAlone && s.now.Sub(begin) < time.Hour; i++ {
 	}
 	return s.now.Sub(begin).Truncate(time.Minute)
 }
 
 func (s *scene) passes(m *member) {
-	m.State.Health.Status, m.purpose.passed, m.passedAt = "healthy", true, m.State.StartedAt
+	m.State.Health.Status, m.purpose.Passed, m.passedAt = "healthy", true, m.State.StartedAt
 }
 
 func (s *scene) look() Report { return s.report(s.now, func(Container) bool { return true }) }
@@ -223,10 +224,10 @@ func TestOnlyARestlessSidecarLeavesTheAppsOwnCheckOn(t *testing.T) {
 func TestServicesThatShareANetworkRestartTogether(t *testing.T) {
 	const services = "app: {restart: always, network_mode: 'service:vpn'}, vpn: {restart: always}"
 	s := newScene(t, services, StandIn{}, Report{})
-	if s.run(s.all[0], time.Hour) != restartAlone || s.stranded(s.now.Add(time.Hour)) != nil {
+	if s.run(s.all[0], time.Hour) != project.RestartAlone || s.stranded(s.now.Add(time.Hour)) != nil {
 		t.Error("the guest may restart alone")
 	}
-	if s.run(s.all[1], time.Hour) != restartApp || s.stranded(s.now) != nil || s.stranded(s.now.Add(time.Minute)) == nil {
+	if s.run(s.all[1], time.Hour) != project.RestartApp || s.stranded(s.now) != nil || s.stranded(s.now.Add(time.Minute)) == nil {
 		t.Error("the guest must not stay in the old network")
 	}
 }
@@ -234,17 +235,17 @@ func TestServicesThatShareANetworkRestartTogether(t *testing.T) {
 func TestAlwaysRerunsAServerThatExitsWithZero(t *testing.T) {
 	s := newScene(t, "a: {restart: always}", StandIn{}, Report{})
 	s.Restart.Always = true
-	end := func(ran time.Duration) (remedy, time.Duration) {
+	end := func(ran time.Duration) (project.Remedy, time.Duration) {
 		defer s.start(s.all[0])
-		return s.fail(s.all[0], containerEnd{exited: true, ran: ran}, s.now)
+		return s.fail(s.all[0], project.ContainerEnd{Exited: true, Ran: ran}, s.now)
 	}
 	for i := range 20 {
-		if next, pause := end(time.Second); next != restartAlone || pause != 0 || s.look().Down != "" {
+		if next, pause := end(time.Second); next != project.RestartAlone || pause != 0 || s.look().Down != "" {
 			t.Fatalf("exit %d: remedy %v after %v, %+v", i+1, next, pause, s.look())
 		}
 	}
 	for range 10 {
-		if next, _ := end(time.Millisecond); next == giveUp {
+		if next, _ := end(time.Millisecond); next == project.GiveUp {
 			return
 		}
 	}

@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/regent/regent/policy/resource/project"
 )
 
 // Model is a project with what compose has made of its files. Name is empty if compose could not read them.
@@ -171,7 +173,7 @@ func (m Model) AddsInit(name string) bool {
 var namesInit = regexp.MustCompile(`\s(/init|(/usr)?/sbin/init|(/usr)?/lib/systemd/systemd)\s*$`)
 
 // restartRule returns what the files say about the restarts of a service.
-func (m Model) restartRule(name string) restartRule {
+func (m Model) restartRule(name string) project.RestartRule {
 	s := m.Services[name]
 	condition, limit, _ := strings.Cut(s.Restart, ":")
 	attempts, _ := strconv.Atoi(limit)
@@ -179,28 +181,28 @@ func (m Model) restartRule(name string) restartRule {
 		condition, attempts = own.Condition, own.MaxAttempts
 	}
 	if condition == "on-failure" {
-		return restartRule{onFailure: true, attempts: attempts}
+		return project.RestartRule{OnFailure: true, Attempts: attempts}
 	}
-	return restartRule{always: condition == "always" || condition == "unless-stopped" || condition == "any", never: condition == "no" || condition == "none"}
+	return project.RestartRule{Always: condition == "always" || condition == "unless-stopped" || condition == "any", Never: condition == "no" || condition == "none"}
 }
 
 // purposeOf returns what the files and the image say about the work of a service.
-func (m Model) purposeOf(name string) purpose {
+func (m Model) purposeOf(name string) project.Purpose {
 	s := m.Services[name]
 	check, ownProgram := s.Healthcheck, len(s.Entrypoint)+len(s.Command) > 0
 	unchecked := check != nil && (check.Disable || slices.Equal(check.Test, []string{"NONE"}))
-	p := purpose{
-		declared:     len(s.Ports)+len(s.Expose) > 0 || check != nil && !unchecked || m.restartRule(name).always,
-		imageChecks:  !ownProgram && !unchecked && s.image.Config.Healthcheck.isSet(),
-		borrowsCheck: ownProgram && (check == nil || len(check.Test) == 0),
-		imageExposes: !ownProgram && len(s.image.Config.ExposedPorts) > 0,
-		onHost:       s.NetworkMode == "host" && s.Restart != "no",
+	p := project.Purpose{
+		Declared:     len(s.Ports)+len(s.Expose) > 0 || check != nil && !unchecked || m.restartRule(name).Always,
+		ImageChecks:  !ownProgram && !unchecked && s.image.Config.Healthcheck.isSet(),
+		BorrowsCheck: ownProgram && (check == nil || len(check.Test) == 0),
+		ImageExposes: !ownProgram && len(s.image.Config.ExposedPorts) > 0,
+		OnHost:       s.NetworkMode == "host" && s.Restart != "no",
 	}
 	for _, other := range m.Services {
 		need, needed := other.DependsOn[name]
-		p.needed = p.needed || needed
-		p.declared = p.declared || need.Condition == "service_healthy"
-		p.awaited = p.awaited || need.Condition == "service_completed_successfully"
+		p.Needed = p.Needed || needed
+		p.Declared = p.Declared || need.Condition == "service_healthy"
+		p.Awaited = p.Awaited || need.Condition == "service_completed_successfully"
 	}
 	return p
 }
@@ -227,5 +229,5 @@ func (m Model) livesIn(name, host string) bool {
 // maybeSidecar reports whether the files show no client and no other service that needs the service.
 func (m Model) maybeSidecar(name string) bool {
 	s := m.Services[name]
-	return len(s.Ports) == 0 && (s.NetworkMode == "" || s.NetworkMode == "none") && !m.purposeOf(name).needed && len(m.Services) > 1
+	return len(s.Ports) == 0 && (s.NetworkMode == "" || s.NetworkMode == "none") && !m.purposeOf(name).Needed && len(m.Services) > 1
 }

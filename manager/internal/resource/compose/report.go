@@ -11,6 +11,8 @@ import (
 	"os"
 	"slices"
 	"time"
+
+	"github.com/regent/regent/policy/resource/project"
 )
 
 // Report is the state of the services. The stand-in keeps it in a file in memory, so the node can ask often, and without Docker.
@@ -92,7 +94,7 @@ func (r Report) MoreTime(startTimeout time.Duration, first bool) time.Duration {
 	switch {
 	case r.Ready:
 	case r.AllRun:
-		return max(waitForNeeded, r.StartTime)
+		return max(project.WaitForNeeded, r.StartTime)
 	case startTimeout > 0 && first && r.FirstCheck > 0:
 		return startTimeout + r.FirstCheck
 	case startTimeout == 0 && first:

@@ -22,6 +22,7 @@ import (
 	"github.com/regent/regent/internal/host/procinfo"
 	"github.com/regent/regent/manager/internal/resource/systemd"
 	"github.com/regent/regent/manager/local/samehost"
+	"github.com/regent/regent/policy/resource/project"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -55,19 +56,19 @@ func (in StandIn) Run(env []string, started func(pid int, failure string), ended
 		err = context.Cause(w.over)
 	}
 	r.containers = w.end()
-	end, limit := outcome{failed: ctx.Err() == nil, looped: errors.Is(err, errLoop), ill: errors.Is(err, errIll)}, systemd.Forever // after a stop timeout, the node kills this process
-	if end.failed {
+	end, limit := project.Outcome{Failed: ctx.Err() == nil, Looped: errors.Is(err, errLoop), Ill: errors.Is(err, errIll)}, systemd.Forever // after a stop timeout, the node kills this process
+	if end.Failed {
 		_ = os.Remove(systemd.Condition.Of(in.Unit))
 		if !in.HasOwnStopTime() {
 			limit = in.Stop.Timeout
 		}
 	}
-	end.killed = !r.stop(limit)
-	end.signalled = ctx.Err() != nil
-	code := end.exitCode()
+	end.Killed = !r.stop(limit)
+	end.Signalled = ctx.Err() != nil
+	code := end.ExitCode()
 	if endLogs(); !hasStarted {
 		started(0, err.Error())
-	} else if end.failed && code != exitGrace {
+	} else if end.Failed && code != project.ExitGrace {
 		ended(err.Error())
 	}
 	runtime.KeepAlive(r)
@@ -192,14 +193,14 @@ func (r *instance) stopThroughDocker(ctx context.Context, running []Container) (
 // stopDirectly gives a container its signal and its grace period although Docker hangs.
 func (r *instance) stopDirectly(ctx context.Context, c Container) error {
 	if !slices.Contains(r.processes(), c.State.Pid) && r.runs(c) { // its start was not complete
-		return errGrace
+		return project.ErrGrace
 	}
 	if number, _ := strconv.Atoi(c.StopSignal); r.runs(c) && c.State.Pid > 1 {
 		_ = unix.Kill(c.State.Pid, cmp.Or(unix.Signal(number), unix.SignalNum("SIG"+strings.TrimPrefix(strings.ToUpper(c.StopSignal), "SIG")), unix.SIGTERM))
 	}
 	for begin := time.Now(); r.runs(c); {
 		if time.Since(begin) > c.Grace() || !async.Sleep(ctx, systemd.Tick/10) {
-			return errGrace
+			return project.ErrGrace
 		}
 	}
 	return nil

@@ -17,6 +17,7 @@ import (
 	"strings"
 
 	"github.com/regent/regent/internal/host/disk"
+	"github.com/regent/regent/policy/resource/project"
 )
 
 func sameFile(a, b string) bool {
@@ -74,18 +75,18 @@ func (m Model) Misnamed(c Container) bool {
 // come up without their data or their settings, or a service would be missing.
 func (m Model) conflict(all []Container) error {
 	for _, c := range all {
-		switch f := m.factsOf(c, all); f.obstacle() {
-		case noObstacle:
-		case otherName:
+		switch f := m.factsOf(c, all); f.Obstacle() {
+		case project.NoObstacle:
+		case project.OtherName:
 			return fmt.Errorf("%s was started as the project %s, but compose names it %s, which has other volumes. Set COMPOSE_PROJECT_NAME in the app's env", m.File, c.Labels.Project, m.Name)
-		case nameIsTaken:
+		case project.NameIsTaken:
 			return fmt.Errorf("the project in %s is also named %s, so both would share containers and volumes. Set COMPOSE_PROJECT_NAME in the app's env", c.Labels.Dir, m.Name)
-		case inactiveService:
+		case project.InactiveService:
 			return fmt.Errorf("the container %s runs, but %s is no active service of %s. Set COMPOSE_PROFILES or COMPOSE_FILE in the app's env, or stop the container", c.Name, c.Labels.Service, m.File)
-		case wouldLose:
+		case project.WouldLose:
 			return fmt.Errorf("the container %s %s, which the app would not use. Set COMPOSE_FILE, COMPOSE_ENV_FILES or the missing variables in the app's env. If the app is right, %s",
-				c.Name, f.loss, m.recreateAdvice())
-		case otherFiles:
+				c.Name, f.Loss, m.recreateAdvice())
+		case project.OtherFiles:
 			return fmt.Errorf("the container %s was made from %s, but the app would use %s. Set COMPOSE_FILE in the app's env. If the app is right, %s",
 				c.Name, c.Labels.Files, strings.Join(m.files(), ","), m.recreateAdvice())
 		}
@@ -98,15 +99,15 @@ func (m Model) recreateAdvice() string {
 }
 
 // factsOf looks only at the files that matter for the container, because a disk may hang.
-func (m Model) factsOf(c Container, all []Container) oldContainer {
-	f := oldContainer{own: c.HostConfig.CgroupParent == m.Slice, oneOff: c.Labels.OneOff == "True", running: c.State.Running, byRegent: c.InSliceOfApp()}
-	if f.own || f.oneOff {
+func (m Model) factsOf(c Container, all []Container) project.OldContainer {
+	f := project.OldContainer{Own: c.HostConfig.CgroupParent == m.Slice, OneOff: c.Labels.OneOff == "True", Running: c.State.Running, ByRegent: c.InSliceOfApp()}
+	if f.Own || f.OneOff {
 		return f
 	}
-	f.misnamed, f.sharesName, f.belongs, f.replaced = m.Misnamed(c), m.sharesName(c), m.Has(c), m.Makes(c)
-	f.superseded = f.misnamed && !f.running && slices.ContainsFunc(all, m.Has)
-	if f.replaced && f.obstacle() == noObstacle {
-		f.loss, f.hasOtherFiles = cmp.Or(m.lostData(c), m.lostFile(c)), m.hasOtherFiles(c)
+	f.Misnamed, f.SharesName, f.Belongs, f.Replaced = m.Misnamed(c), m.sharesName(c), m.Has(c), m.Makes(c)
+	f.Superseded = f.Misnamed && !f.Running && slices.ContainsFunc(all, m.Has)
+	if f.Replaced && f.Obstacle() == project.NoObstacle {
+		f.Loss, f.HasOtherFiles = cmp.Or(m.lostData(c), m.lostFile(c)), m.hasOtherFiles(c)
 	}
 	return f
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/regent/regent/internal/host/disk"
 	"github.com/regent/regent/internal/host/procinfo"
 	"github.com/regent/regent/manager/internal/resource/systemd"
+	"github.com/regent/regent/policy/resource/project"
 )
 
 const (
@@ -119,7 +120,7 @@ func (w *watch) restarts() (n int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, m := range w.members.all {
-		n += m.crashes.restarts
+		n += m.crashes.Restarts
 	}
 	return n
 }
@@ -243,8 +244,8 @@ func (w *watch) ask(ctx context.Context, m *member) error {
 		}
 	}
 	p := m.purpose
-	if p.passed = p.passed || now.State.Health.Status == "healthy"; !p.awaited && !p.declared && !p.imageChecks && !p.passed {
-		p.listens = w.listens(now, p)
+	if p.Passed = p.Passed || now.State.Health.Status == "healthy"; !p.Awaited && !p.Declared && !p.ImageChecks && !p.Passed {
+		p.Listens = w.listens(now, p)
 	}
 	ill := now.failsHealthcheck() && !w.isExcused(now) && !w.daemon.WasSignalled(ctx, now, time.Now().Add(-now.Grace())) // it may be stopping for a restart
 	w.update(func() {
@@ -261,15 +262,15 @@ func (w *watch) ask(ctx context.Context, m *member) error {
 }
 
 // listens stays true once it has been, because a server closes its port before it ends.
-func (w *watch) listens(c Container, p purpose) bool {
+func (w *watch) listens(c Container, p project.Purpose) bool {
 	exposed := w.input.Services[c.Labels.Service].image.Config.ExposedPorts
-	if !p.needed && !p.onHost && len(exposed) == 0 {
+	if !p.Needed && !p.OnHost && len(exposed) == 0 {
 		return false
 	}
 	pids := w.cgroup("docker-" + c.ID + ".scope").Members()
-	return p.listens || slices.ContainsFunc(openPorts(pids), func(l procinfo.Listener) bool {
+	return p.Listens || slices.ContainsFunc(openPorts(pids), func(l procinfo.Listener) bool {
 		_, known := exposed[fmt.Sprint(l.Port(), "/", l.Protocol)]
-		return p.servesOn(socket{port: l.Port(), udp: l.Protocol == "udp", exposed: known})
+		return p.ServesOn(project.Socket{Port: l.Port(), UDP: l.Protocol == "udp", Exposed: known})
 	})
 }
 
@@ -291,32 +292,32 @@ func (w *watch) ended(ctx context.Context, m *member) error {
 	if err != nil || w.runs(now) {
 		return err
 	}
-	if w.update(func() { m.Container, m.illSince = now, time.Time{} }); e.failure() == nil {
+	if w.update(func() { m.Container, m.illSince = now, time.Time{} }); e.Failure() == nil {
 		w.update(func() { m.phase = finished })
 		return nil
 	}
-	if e.signalled {
-		if w.update(func() { m.phase, m.failure = down, e.failure() }); w.comesBack(ctx, now, comebackMax) {
+	if e.Signalled {
+		if w.update(func() { m.phase, m.failure = down, e.Failure() }); w.comesBack(ctx, now, comebackMax) {
 			return nil
 		}
 	}
 	w.noteStops(ctx, m)
-	var next remedy
+	var next project.Remedy
 	var pause time.Duration
 	switch w.update(func() { next, pause = w.members.fail(m, e, time.Now()) }); next {
-	case restartApp:
-		return fmt.Errorf("the service %s %w", service, e.failure())
-	case giveUp:
-		return fmt.Errorf("the service %s %w: it %w", service, errLoop, e.failure())
+	case project.RestartApp:
+		return fmt.Errorf("the service %s %w", service, e.Failure())
+	case project.GiveUp:
+		return fmt.Errorf("the service %s %w: it %w", service, errLoop, e.Failure())
 	}
-	fmt.Fprintf(os.Stderr, "the service %s restarts alone, because it %v\n", service, e.failure())
+	fmt.Fprintf(os.Stderr, "the service %s restarts alone, because it %v\n", service, e.Failure())
 	if w.comesBack(ctx, now, pause) || ctx.Err() != nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, createMax)
 	defer cancel()
 	if err := w.daemon.change(ctx, "POST", "/containers/"+m.ID+"/start", ""); err != nil {
-		return fmt.Errorf("the service %s %w, and can't start again: %w", service, e.failure(), err)
+		return fmt.Errorf("the service %s %w, and can't start again: %w", service, e.Failure(), err)
 	}
 	return nil
 }
@@ -336,32 +337,32 @@ func (w *watch) noteStops(ctx context.Context, failed *member) {
 }
 
 // ending asks Docker how a container has ended.
-func (w *watch) ending(ctx context.Context, m *member) (Container, containerEnd, error) {
+func (w *watch) ending(ctx context.Context, m *member) (Container, project.ContainerEnd, error) {
 	ctx, cancel := context.WithTimeout(ctx, endMax)
 	defer cancel()
 	now, err := w.daemon.Inspect(ctx, m.ID)
 	for err == nil && now.State.Running && !w.runs(now) && async.Sleep(ctx, systemd.Tick/5) {
 		if err := w.checkInside(ctx, now); err != nil {
-			return now, containerEnd{}, err
+			return now, project.ContainerEnd{}, err
 		}
 		now, err = w.daemon.Inspect(ctx, m.ID)
 	}
 	if err != nil {
-		return now, containerEnd{}, fmt.Errorf("the service %s has ended, and %w", m.Labels.Service, err)
+		return now, project.ContainerEnd{}, fmt.Errorf("the service %s has ended, and %w", m.Labels.Service, err)
 	}
 	if run := w.daemon.run(ctx); run != w.daemonRun && run != "" && w.daemonRun != "" && !now.State.Running { // it has forgotten who stopped the container
-		return now, containerEnd{}, fmt.Errorf("the service %s has ended, and Docker has restarted", m.Labels.Service)
+		return now, project.ContainerEnd{}, fmt.Errorf("the service %s has ended, and Docker has restarted", m.Labels.Service)
 	}
 	ran := max(now.State.FinishedAt.Sub(now.State.StartedAt), 0)
-	return now, containerEnd{
-		outOfMemory: now.State.OOMKilled,
-		signalled:   !now.State.OOMKilled && w.daemon.WasSignalled(ctx, now, now.State.StartedAt),
-		exited:      now.State.Status == "exited",
-		code:        now.State.ExitCode,
-		ran:         ran,
-		mayFinish:   m.purpose.mayFinish(ran),
-		afterThaw:   w.hasJustThawed(now) && m.purpose.rerunsAfterThaw(w.input.restartRule(m.Labels.Service)),
-		addedInit:   w.input.AddsInit(m.Labels.Service),
+	return now, project.ContainerEnd{
+		OutOfMemory: now.State.OOMKilled,
+		Signalled:   !now.State.OOMKilled && w.daemon.WasSignalled(ctx, now, now.State.StartedAt),
+		Exited:      now.State.Status == "exited",
+		Code:        now.State.ExitCode,
+		Ran:         ran,
+		MayFinish:   m.purpose.MayFinish(ran),
+		AfterThaw:   w.hasJustThawed(now) && m.purpose.RerunsAfterThaw(w.input.restartRule(m.Labels.Service)),
+		AddedInit:   w.input.AddsInit(m.Labels.Service),
 	}, nil
 }
 

@@ -30,7 +30,7 @@ func propertiesOf(aux systemd.AuxUnit, name string) []dbus.Property {
 }
 
 // startAux starts those of these auxiliary units that don't run, and waits for the stop marker.
-func (s service) startAux(some ...systemd.AuxUnit) error {
+func (s conn) startAux(some ...systemd.AuxUnit) error {
 	for _, aux := range some {
 		name, mode := aux.Of(s.Name), systemd.Alone // a hanging mount must not delay the start
 		if aux == stopMarker {
@@ -49,9 +49,9 @@ func (s service) startAux(some ...systemd.AuxUnit) error {
 }
 
 // restartAux follows a start by somebody else. The stop marker must not hide a stop that has come meanwhile.
-func (s service) restartAux() error {
+func (s conn) restartAux() error {
 	err := s.startAux(auxUnits...)
-	if st, _ := s.state(); err == nil && st.active != "active" && st.active != "reloading" {
+	if st, _ := s.state(); err == nil && st.Active != "active" && st.Active != "reloading" {
 		return s.Other(stopMarker.Of(s.Name)).Dismiss()
 	}
 	return err

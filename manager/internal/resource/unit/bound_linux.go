@@ -36,14 +36,14 @@ func Deputize(ctx context.Context, name string) error {
 
 // HaltBound halts the units that are bound to a killed one. If systemd refuses, nothing is left to try.
 func HaltBound(name string) {
-	_ = withService(context.Background(), name, systemd.WorkMax, func(s service) error { return s.haltBound(map[string]bool{}) })
+	_ = withService(context.Background(), name, systemd.WorkMax, func(s conn) error { return s.haltBound(map[string]bool{}) })
 }
 
 // holdBound keeps the bound units stopped until ctx ends, and starts them again after a thaw.
 func holdBound(ctx context.Context, name string) error {
 	halted := map[string]bool{}
 	for ctx.Err() == nil {
-		err := withService(ctx, name, systemd.Forever, func(s service) error { return s.haltBound(halted) })
+		err := withService(ctx, name, systemd.Forever, func(s conn) error { return s.haltBound(halted) })
 		if err != nil && ctx.Err() == nil {
 			return err
 		}
@@ -53,7 +53,7 @@ func holdBound(ctx context.Context, name string) error {
 	if !isThawed || len(halted) == 0 {
 		return nil
 	}
-	return withService(context.Background(), name, systemd.WorkMax, func(s service) error {
+	return withService(context.Background(), name, systemd.WorkMax, func(s conn) error {
 		for other, wasWanted := range halted {
 			if wasWanted {
 				_ = s.Other(other).Start(systemd.Replace) // systemd logs why a start fails
@@ -64,7 +64,7 @@ func holdBound(ctx context.Context, name string) error {
 }
 
 // haltBound adds to halted each unit that it halts. The value is false for one that was already stopping.
-func (s service) haltBound(halted map[string]bool) error {
+func (s conn) haltBound(halted map[string]bool) error {
 	bound, err := s.bound()
 	if err != nil {
 		return err
@@ -90,7 +90,7 @@ func (s service) haltBound(halted map[string]bool) error {
 }
 
 // halt ends a unit's processes at once, as the app's own would end. The stop keeps systemd from restarting the unit.
-func (s service) halt(g systemd.Glance) error {
+func (s conn) halt(g systemd.Glance) error {
 	kind, _ := systemd.ServiceProperty[string](s.Conn, "Type") // other kinds of units have none
 	refusal := s.Stop(systemd.Alone)                           // Replace could pass the stop back to the app
 	stopIsItsWork := kind == "oneshot" && g.Active != "activating" || filepath.Ext(s.Name) == ".mount"
@@ -101,7 +101,7 @@ func (s service) halt(g systemd.Glance) error {
 }
 
 // bound returns the units that a stop of this one would stop too, also through other units.
-func (s service) bound() ([]string, error) {
+func (s conn) bound() ([]string, error) {
 	node, err := s.UnitOf(os.Getpid())
 	if err != nil {
 		return nil, err

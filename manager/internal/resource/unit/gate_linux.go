@@ -10,6 +10,7 @@ import (
 
 	"github.com/regent/regent/manager/internal/resource/systemd"
 	"github.com/regent/regent/manager/local/samehost"
+	"github.com/regent/regent/policy/resource/service"
 )
 
 const (
@@ -65,21 +66,21 @@ func errNoGate(name string) error {
 }
 
 // installGate writes the drop-in, and makes systemd read it.
-func (s service) installGate(isJob bool) (state, error) {
+func (s conn) installGate(isJob bool) (service.State, error) {
 	st, err := s.state()
-	if err != nil || st.load == "loaded" && st.refusal(s.Name, isJob) != nil { // a missing unit gets a gate, because its installation starts it
-		return st, cmp.Or(err, st.refusal(s.Name, isJob))
+	if err != nil || st.Load == "loaded" && refusalOf(st, s.Name, isJob) != nil { // a missing unit gets a gate, because its installation starts it
+		return st, cmp.Or(err, refusalOf(st, s.Name, isJob))
 	}
-	changed, err := gate{isJob: isJob, hasCondition: isJob || st.isOneshot() || st.load != "loaded"}.write(s.Name)
+	changed, err := gate{isJob: isJob, hasCondition: isJob || st.IsOneshot() || st.Load != "loaded"}.write(s.Name)
 	if err != nil {
 		return st, err
 	}
-	if st.load == "loaded" && (changed || !st.gated && st.outdated) {
+	if st.Load == "loaded" && (changed || !st.Gated && st.Outdated) {
 		if err = s.Reload(); err == nil {
 			st, err = s.state()
 		}
 	}
-	return st, cmp.Or(err, st.refusal(s.Name, isJob))
+	return st, cmp.Or(err, refusalOf(st, s.Name, isJob))
 }
 
 // Kept returns the services of this machine that have a gate.
@@ -100,7 +101,7 @@ func Release(ctx context.Context, name string) error {
 	}
 	defer func() { _ = used.Close() }()
 	if systemd.CheckMachine() == nil {
-		if err := withService(ctx, name, systemd.Forever, service.stop); err != nil {
+		if err := withService(ctx, name, systemd.Forever, conn.stop); err != nil {
 			return err
 		}
 		for _, aux := range auxUnits {
@@ -117,7 +118,7 @@ func Release(ctx context.Context, name string) error {
 	if err != nil || systemd.CheckMachine() != nil {
 		return err
 	}
-	return withService(ctx, name, systemd.WorkMax, func(s service) error {
+	return withService(ctx, name, systemd.WorkMax, func(s conn) error {
 		_ = s.Other(systemd.SliceOf(name)).Stop(systemd.Replace)
 		return s.Reload()
 	})

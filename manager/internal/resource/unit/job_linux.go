@@ -13,21 +13,22 @@ import (
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager/internal/resource/systemd"
 	"github.com/regent/regent/manager/local/samehost"
+	"github.com/regent/regent/policy/resource/service"
 )
 
 // onceFormat comes after the unit's own conditions. So the link is gone only if the unit has really started.
 const onceFormat = "ExecCondition=+/bin/sh -c '/bin/rm %s || exit " + skipCode + "'\n"
 
 // startJob does not wait, because the start of a oneshot unit is its whole work.
-func startJob(ctx context.Context, name string) (st state, err error) {
-	for done := (jobStart{}); err == nil; {
-		switch done.next() {
-		case startMarker:
-			done.marked, err = true, withService(ctx, name, systemd.Forever, func(s service) error { return s.startAux(stopMarker) })
-		case allowRun: // not inside withService, which may repeat its work
-			done.allowed, err = true, systemd.MeetCondition(name)
-		case startUnit:
-			err = withService(ctx, name, systemd.Forever, func(s service) (err error) {
+func startJob(ctx context.Context, name string) (st service.State, err error) {
+	for done := (service.JobStart{}); err == nil; {
+		switch done.Next() {
+		case service.StartMarker:
+			done.Marked, err = true, withService(ctx, name, systemd.Forever, func(s conn) error { return s.startAux(stopMarker) })
+		case service.AllowRun: // not inside withService, which may repeat its work
+			done.Allowed, err = true, systemd.MeetCondition(name)
+		case service.StartUnit:
+			err = withService(ctx, name, systemd.Forever, func(s conn) (err error) {
 				refused := s.Other(name).Start(systemd.Replace)
 				st, err = s.state()
 				return cmp.Or(refused, err)
@@ -40,14 +41,14 @@ func startJob(ctx context.Context, name string) (st state, err error) {
 
 // awaitJob returns nil if the unit has succeeded, or when ctx ends. While the unit has processes, systemd gets few questions.
 // seen is the stop marker of the start. A restart through systemd replaces it.
-func awaitJob(ctx context.Context, name string, st *state, seen os.FileInfo) error {
+func awaitJob(ctx context.Context, name string, st *service.State, seen os.FileInfo) error {
 	stirs := systemd.NewStirs()
-	for asked := (time.Time{}); !st.atRest(); {
+	for asked := (time.Time{}); !st.AtRest(); {
 		if !async.Sleep(ctx, systemd.Tick) {
 			return nil
 		}
 		switch pids := samehost.Unit(name).Processes(); {
-		case slices.Contains(pids, st.mainPID) && os.SameFile(seen, markerOf(name)):
+		case slices.Contains(pids, st.MainPID) && os.SameFile(seen, markerOf(name)):
 			stirs.Await(ctx)
 		case len(pids) == 0, time.Since(asked) > 2*time.Second:
 			asked = time.Now()
@@ -57,5 +58,5 @@ func awaitJob(ctx context.Context, name string, st *state, seen os.FileInfo) err
 		}
 	}
 	_, noLink := os.Lstat(systemd.Condition.Of(name))
-	return jobEnd{state: *st, ran: noLink != nil, marked: os.SameFile(seen, markerOf(name))}.failure(name)
+	return service.JobEnd{State: *st, Ran: noLink != nil, Marked: os.SameFile(seen, markerOf(name))}.Failure(name)
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/policy/resource/service"
 )
 
 // routine matches what systemd says at each end of a unit. It would push the cause out of the app's last lines.
@@ -18,7 +19,7 @@ var routine = regexp.MustCompile(`^Failed to start |: (Failed with result|Consum
 // followJournal prints the unit's journal from now on. end() prints the last lines: journalctl gets them up to 250 ms late.
 // For a daemon it waits at most a second, because the next copy waits too. The end of the stand-in then kills journalctl.
 // A job gets more time: its last lines may be its whole output.
-func followJournal(name string, kind Kind) (end func()) {
+func followJournal(name string, kind service.Kind) (end func()) {
 	from := "--since=" + time.Now().UTC().Format("2006-01-02 15:04:05.000000 UTC")
 	read := func(ctx context.Context, flags ...string) {
 		cmd := exec.CommandContext(ctx, "/bin/journalctl", append(flags, from, "--unit="+name, "--boot", "--all", "--output=json", "--output-fields=MESSAGE,_PID")...)
@@ -47,7 +48,7 @@ func followJournal(name string, kind Kind) (end func()) {
 	done := async.Go(func() {
 		read(following, "--follow", "--no-tail")
 		read(following, "--follow", "--no-tail") // the stop signal goes to the whole process group, and has ended the first one
-		if kind == Job {
+		if kind == service.Job {
 			syncJournal()
 		}
 		read(context.Background())
@@ -55,7 +56,7 @@ func followJournal(name string, kind Kind) (end func()) {
 	return func() {
 		cancel()
 		patience := time.Second
-		if kind == Job {
+		if kind == service.Job {
 			patience = 5 * time.Second
 		}
 		async.ReceiveWithin(context.Background(), done, patience)

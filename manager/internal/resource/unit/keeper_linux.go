@@ -17,6 +17,7 @@ import (
 	"github.com/regent/regent/internal/host/disk"
 	"github.com/regent/regent/manager/internal/resource/systemd"
 	"github.com/regent/regent/manager/local/samehost"
+	"github.com/regent/regent/policy/resource/service"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -79,9 +80,9 @@ func inTurn(ctx context.Context, round func()) {
 
 // look describes the files of a unit that runs as its app, or that is stopped with its sockets. Otherwise it returns "".
 func (k Keeper) look(ctx context.Context) (seen string) {
-	_ = withService(ctx, k.Unit, systemd.WorkMax, func(s service) error {
+	_ = withService(ctx, k.Unit, systemd.WorkMax, func(s conn) error {
 		settings, err := s.Settings()
-		if err != nil || !s.stateFrom(settings.All).gated || disk.Missing(dropInOf(k.Unit)) || !disk.Missing(bolt.Of(k.Unit)) {
+		if err != nil || !s.stateFrom(settings.All).Gated || disk.Missing(dropInOf(k.Unit)) || !disk.Missing(bolt.Of(k.Unit)) {
 			return err
 		}
 		runs := !disk.Missing(systemd.Condition.Of(k.Unit))
@@ -97,7 +98,7 @@ func (k Keeper) look(ctx context.Context) (seen string) {
 }
 
 // restsWithSockets reports whether the unit and its sockets have stopped, have not failed, and have no job.
-func (s service) restsWithSockets() bool {
+func (s conn) restsWithSockets() bool {
 	if loaded, err := s.IsLoaded(); !loaded {
 		return err == nil
 	}
@@ -119,33 +120,33 @@ func (k Keeper) keepOnce(ctx context.Context) error {
 	k.Remark(status.RemarkStray, "")
 	k.Remark(status.RemarkAdopting, "")
 	// The app runs or stops. Without the drop-in, systemd could restart the unit after a kill.
-	_ = withService(ctx, k.Unit, systemd.WorkMax, func(s service) error { _, err := s.installGate(k.Schedule.IsSet()); return err })
+	_ = withService(ctx, k.Unit, systemd.WorkMax, func(s conn) error { _, err := s.installGate(k.Schedule.IsSet()); return err })
 	return nil
 }
 
 // adopt leaves the unit stopped behind its gate, and ready for a start. The caller has a shared lock of the gate.
 func (k Keeper) adopt(ctx context.Context) (err error) {
-	var before state
+	var before service.State
 	_ = os.Remove(emptyStartOf(k.Unit)) // a killed cleanup leaves it
-	refusal := withService(ctx, k.Unit, systemd.WorkMax, func(s service) (err error) { before, err = s.installGate(k.Schedule.IsSet()); return err })
-	if refusal != nil && !before.gated && before.load != "masked" && before.load != "not-found" { // such a unit may still run
+	refusal := withService(ctx, k.Unit, systemd.WorkMax, func(s conn) (err error) { before, err = s.installGate(k.Schedule.IsSet()); return err })
+	if refusal != nil && !before.Gated && before.Load != "masked" && before.Load != "not-found" { // such a unit may still run
 		return refusal
 	}
-	ran := before.runsOutsideSlice(k.Unit) || before.isOneshot() && before.active == "active"
-	if ran && before.isOneshot() {
+	ran := runsOutsideSlice(before, k.Unit) || before.IsOneshot() && before.Active == "active"
+	if ran && before.IsOneshot() {
 		_ = os.WriteFile(earlierWork.Of(k.Unit), nil, 0o600)
 	}
 	if ran {
-		logins := before.unmarkedLogins()
+		logins := unmarkedLogins(before)
 		k.stopEarlierCopy(ctx, before)
 		endLogins(ctx, logins, k.Stop.Timeout)
-	} else if before.active != "inactive" || before.busy || len(before.sockets) > 0 {
-		err = withService(ctx, k.Unit, k.Stop.Timeout, func(s service) error { return s.stopAfterSkip(min(systemd.AnswerMax, k.Stop.Timeout/2)) })
+	} else if before.Active != "inactive" || before.Busy || len(before.Sockets) > 0 {
+		err = withService(ctx, k.Unit, k.Stop.Timeout, func(s conn) error { return s.stopAfterSkip(min(systemd.AnswerMax, k.Stop.Timeout/2)) })
 	} else { // skipped starts count for systemd's limit of starts
 		_ = systemd.With(ctx, k.Unit, k.Stop.Timeout, systemd.Conn.ResetFailed)
 	}
 	if err != nil || ran { // with KillMode=process, a stop leaves processes
-		err = withService(ctx, k.Unit, systemd.WorkMax, func(s service) error {
+		err = withService(ctx, k.Unit, systemd.WorkMax, func(s conn) error {
 			_ = s.Kill() // fails if nothing is left
 			return s.stop()
 		})
@@ -159,19 +160,19 @@ func (k Keeper) adopt(ctx context.Context) (err error) {
 		k.Remark(status.RemarkStray, "")
 		k.Remark(status.RemarkAdopting, "")
 	}
-	if refusal == nil && !before.gated {
+	if refusal == nil && !before.Gated {
 		refusal = errNoGate(k.Unit)
 	}
 	return cmp.Or(err, refusal)
 }
 
 // runsOutsideSlice reports whether the unit was started without the drop-in, and has not stopped yet.
-func (st state) runsOutsideSlice(name string) bool {
-	return st.active != "inactive" && st.active != "failed" && st.cgroup != string(cgroup.Root) && !strings.Contains(st.cgroup, systemd.SliceOf(name))
+func runsOutsideSlice(st service.State, name string) bool {
+	return st.Active != "inactive" && st.Active != "failed" && st.Cgroup != string(cgroup.Root) && !strings.Contains(st.Cgroup, systemd.SliceOf(name))
 }
 
 // stopEarlierCopy stops a unit that ran before it became an app. The caller kills what is left.
-func (k Keeper) stopEarlierCopy(ctx context.Context, st state) {
+func (k Keeper) stopEarlierCopy(ctx context.Context, st service.State) {
 	limited, waiting := ctx, Stopping(ctx, k.Unit)
 	if !k.HasOwnStopTime() {
 		var cancel context.CancelFunc

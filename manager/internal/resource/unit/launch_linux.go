@@ -13,7 +13,7 @@ func Launch(ctx context.Context, name string) (l appdata.Launch, _ error) {
 	if err := systemd.CheckMachine(); err != nil {
 		return l, err
 	}
-	err := withService(ctx, name, systemd.WorkMax, func(s service) error {
+	err := withService(ctx, name, systemd.WorkMax, func(s conn) error {
 		all, err := s.settings()
 		if disk.Missing(emptyStartOf(name)) {
 			l = appdata.Launch{User: systemd.Property[string](all, "User"), Commands: commandsOf(all, "ExecStart")}

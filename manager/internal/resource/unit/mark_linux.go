@@ -15,6 +15,7 @@ import (
 	"github.com/regent/regent/internal/host/procinfo"
 	"github.com/regent/regent/manager/internal/resource/systemd"
 	"github.com/regent/regent/manager/local/samehost"
+	"github.com/regent/regent/policy/resource/service"
 )
 
 // markLine returns the line of the drop-in that lets regent follow the unit's processes into a login: see logins.Mark.
@@ -29,13 +30,13 @@ func markLine(name string) string {
 
 // unmarkedLogins returns the logins of a unit that was started before it became an app. Only their parents lead to them, so
 // call it before the stop.
-func (st state) unmarkedLogins() []logins.Login {
+func unmarkedLogins(st service.State) []logins.Login {
 	var roots, all []int
-	if strings.HasSuffix(st.cgroup, ".service") { // otherwise the unit has no cgroup
-		roots = cgroup.Dir(st.cgroup).Members()
+	if strings.HasSuffix(st.Cgroup, ".service") { // otherwise the unit has no cgroup
+		roots = cgroup.Dir(st.Cgroup).Members()
 	}
-	if st.mainPID > 1 {
-		roots = append(roots, st.mainPID)
+	if st.MainPID > 1 {
+		roots = append(roots, st.MainPID)
 	}
 	for _, pid := range roots {
 		all = append(all, procinfo.Descendants(pid, math.MaxInt)...)
@@ -48,10 +49,10 @@ func HasLostItsWork(name string) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), systemd.AnswerMax)
 	defer cancel()
 	st, err := stateOf(ctx, name)
-	if err != nil || !st.stopsOnlyItsCgroup() {
+	if err != nil || !st.StopsOnlyItsCgroup() {
 		return false
 	}
-	return !strings.HasSuffix(st.cgroup, ".service") || cgroup.Dir(st.cgroup).Empty()
+	return !strings.HasSuffix(st.Cgroup, ".service") || cgroup.Dir(st.Cgroup).Empty()
 }
 
 // endLogins ends the work that systemd's stop has missed. It gets SIGTERM, and is killed after the limit.

@@ -19,7 +19,7 @@ func MountWarning(ctx context.Context, name string, limit time.Duration) (warnin
 		return "", err
 	}
 	isApp := func(unit string) bool { return unit == name || !disk.Missing(dropInOf(unit)) }
-	err := withService(ctx, name, limit, func(s service) (first error) {
+	err := withService(ctx, name, limit, func(s conn) (first error) {
 		warning = mountWarning(name, graph(func(unit string) vertex {
 			all, err := s.other(unit).settings()
 			first = cmp.Or(first, err)

@@ -18,6 +18,7 @@ import (
 	"github.com/regent/regent/internal/host/disk"
 	"github.com/regent/regent/manager/internal/resource/systemd"
 	"github.com/regent/regent/manager/local/samehost"
+	"github.com/regent/regent/policy/resource/service"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -37,22 +38,14 @@ func emptyStartOf(name string) string {
 // IsOneshot reports whether the unit can be an app of the kind Oneshot. systemd gets this much time.
 func IsOneshot(name string, limit time.Duration) (is bool) {
 	if systemd.CheckMachine() == nil {
-		_ = withService(context.Background(), name, limit, func(s service) error {
+		_ = withService(context.Background(), name, limit, func(s conn) error {
 			all, err := s.settings()
 			st := s.stateFrom(all)
-			is = st.isOneshot() && st.refusal(name, false) == nil
+			is = st.IsOneshot() && refusalOf(st, name, false) == nil
 			return err
 		})
 	}
 	return is
-}
-
-// mismatch returns an error if the node has prepared for another kind of unit.
-func (st state) mismatch(name string, kind Kind) error {
-	if kind == AnyKind || st.isOneshot() == (kind == Oneshot) {
-		return nil
-	}
-	return fmt.Errorf("%s has Type=%s, but had not when the node read its configuration. Restart the node", name, st.kind)
 }
 
 // noteHalfStarted keeps for the cleanup whether the first start of an instance may have done only a part of its work.
@@ -77,7 +70,7 @@ func CleanUp(ctx context.Context, name string, lenient bool) error {
 	defer func() { _ = lock.Close() }()
 	unit := samehost.Unit(name)
 	unit.Unseal()
-	err = withService(ctx, name, systemd.Forever, func(s service) error { return s.undo(lenient) })
+	err = withService(ctx, name, systemd.Forever, func(s conn) error { return s.undo(lenient) })
 	for len(unit.Processes()) > 0 && async.Sleep(ctx, time.Millisecond) { // KillMode may leave some
 		unit.Seal()
 	}
@@ -87,21 +80,21 @@ func CleanUp(ctx context.Context, name string, lenient bool) error {
 	return err
 }
 
-func (s service) undo(lenient bool) error {
+func (s conn) undo(lenient bool) error {
 	before, err := s.state()
 	if err != nil {
 		return err
 	}
-	half := before.isOneshot() && before.active != "active" && !disk.Missing(halfStarted.Of(s.Name))
+	half := before.IsOneshot() && before.Active != "active" && !disk.Missing(halfStarted.Of(s.Name))
 	noteHalfStarted(s.Name, half)
 	st, err := s.stopAtOnce(before)
-	if err == nil && (half || before.active == "failed") {
+	if err == nil && (half || before.Active == "failed") {
 		st, err = s.repeatStop()
 	}
 	if err != nil {
 		return err // the next attempt needs the note
 	}
-	if half && lenient && st.result != "timeout" {
+	if half && lenient && st.Result != "timeout" {
 		_ = s.ResetFailed()
 		if _, err := s.IsLoaded(); err != nil { // the connection has broken
 			return err
@@ -110,14 +103,10 @@ func (s service) undo(lenient bool) error {
 		return nil
 	}
 	noteHalfStarted(s.Name, false)
-	if st.active == "failed" { // after half a start too: nobody knows how far that has come
-		return st.failedStop(s.Name)
+	if st.Active == "failed" { // after half a start too: nobody knows how far that has come
+		return st.FailedStop(s.Name)
 	}
 	return nil
-}
-
-func (st state) failedStop(name string) error {
-	return fmt.Errorf("the stop of %s has failed (%s). If its work is gone, run: systemctl reset-failed %[1]s", name, st.result)
 }
 
 // checkEarlierWork holds the app back on all nodes if the Keeper has found the unit active, and its stop has failed.
@@ -127,29 +116,29 @@ func (k Keeper) checkEarlierWork(ctx context.Context) error {
 		return nil
 	}
 	st, err := stateOf(ctx, k.Unit)
-	if err == nil && st.active == "inactive" {
+	if err == nil && st.Active == "inactive" {
 		return os.RemoveAll(earlierWork.Of(k.Unit))
 	}
-	err = cmp.Or(err, st.failedStop(k.Unit))
+	err = cmp.Or(err, st.FailedStop(k.Unit))
 	k.Remark(status.RemarkStray, "its unit was already running, and "+err.Error())
 	k.Remark(status.RemarkAdopting, "") // it would keep the node from exiting
 	return err
 }
 
 // stopAtOnce also stops the units that depend on this one, but does not wait for them.
-func (s service) stopAtOnce(st state) (state, error) {
-	if st.atRest() {
+func (s conn) stopAtOnce(st service.State) (service.State, error) {
+	if st.AtRest() {
 		return st, nil
 	}
 	_ = s.Stop(systemd.Replace)
 	if err := s.Stop(systemd.Alone); err != nil {
 		return st, err
 	}
-	return s.await(state.atRest)
+	return s.await(service.State.AtRest)
 }
 
 // repeatStop runs the stop commands of a stopped unit. systemd runs them only after a complete start, and only once.
-func (s service) repeatStop() (st state, err error) {
+func (s conn) repeatStop() (st service.State, err error) {
 	path := emptyStartOf(s.Name)
 	defer func() { _ = os.Remove(path) }() // installGate then makes systemd forget it
 	err = cmp.Or(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(emptyStart), 0o644), s.Reload())
@@ -157,7 +146,7 @@ func (s service) repeatStop() (st state, err error) {
 		err = s.Start(systemd.Alone)
 	}
 	if err == nil {
-		st, err = s.await(func(st state) bool { return !st.busy })
+		st, err = s.await(func(st service.State) bool { return !st.Busy })
 	}
 	if err != nil {
 		return st, err

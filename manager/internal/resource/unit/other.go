@@ -9,9 +9,10 @@ import (
 	"github.com/regent/regent/manager/internal/resource/etc"
 	"github.com/regent/regent/manager/internal/resource/systemd"
 	"github.com/regent/regent/policy/appdata"
+	"github.com/regent/regent/policy/resource/service"
 )
 
-func Check(string, Kind, time.Duration) error { return systemd.CheckMachine() }
+func Check(string, service.Kind, time.Duration) error { return systemd.CheckMachine() }
 
 func (Keeper) Keep(context.Context) {}
 

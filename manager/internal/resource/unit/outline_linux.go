@@ -14,7 +14,7 @@ func ReadOutline(name string) (o Outline, ok bool) {
 	if systemd.CheckMachine() != nil {
 		return o, false
 	}
-	all, err := readProperties(name, service.settings)
+	all, err := readProperties(name, conn.settings)
 	if err != nil || systemd.Property[string](all, "LoadState") != "loaded" {
 		return o, false
 	}
@@ -37,7 +37,7 @@ func ReadOutline(name string) (o Outline, ok bool) {
 
 // Running returns the processes of a unit that runs without regent, and when it has started.
 func Running(name string) (pids []int, since time.Time) {
-	all, err := readProperties(name, service.Properties)
+	all, err := readProperties(name, conn.Properties)
 	main := int(systemd.Property[uint32](all, "MainPID"))
 	if err != nil || main == 0 {
 		return nil, time.Time{}

@@ -58,7 +58,7 @@ func programsOf(all map[string]any, key string) (lines []program) {
 }
 
 // missingParts joins the errors of parts.missing.
-func (s service) missingParts(p parts) error {
+func (s conn) missingParts(p parts) error {
 	mountedLater := func(file string) bool {
 		return slices.ContainsFunc(p.pulls, func(name string) bool {
 			if !strings.HasSuffix(name, ".mount") {
@@ -114,7 +114,7 @@ func Program(name string) string {
 		return ""
 	}
 	var p parts
-	_ = withService(context.Background(), name, systemd.AnswerMax, func(s service) error {
+	_ = withService(context.Background(), name, systemd.AnswerMax, func(s conn) error {
 		all, err := s.settings()
 		if !slices.Contains(systemd.Property[[]string](all, "DropInPaths"), emptyStartOf(name)) { // that replaces ExecStart for a stop
 			p = partsOf(all)

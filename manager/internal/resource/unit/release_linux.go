@@ -44,7 +44,7 @@ func UnsealIfAtRest(name string) {
 		}
 		defer func() { _ = lock.Close() }()
 	}
-	_ = withService(context.Background(), name, systemd.AnswerMax, func(s service) error { // a seal that stays is safe
+	_ = withService(context.Background(), name, systemd.AnswerMax, func(s conn) error { // a seal that stays is safe
 		g, err := s.Glance()
 		if err == nil && g.Job == 0 && (g.Active == "inactive" || g.Active == "failed") {
 			samehost.Unit(name).Unseal()
@@ -60,7 +60,7 @@ func Disable(ctx context.Context, name string) (starters []string, _ error) {
 	if err := systemd.CheckMachine(); err != nil {
 		return nil, err
 	}
-	err := withService(ctx, name, systemd.WorkMax, func(s service) (err error) {
+	err := withService(ctx, name, systemd.WorkMax, func(s conn) (err error) {
 		if starters, err = s.starters(); err != nil {
 			return err
 		}
@@ -93,7 +93,7 @@ func isEnabledFor(starter, name string) bool {
 }
 
 // starters returns what can start the unit. That includes the dependencies that generators add.
-func (s service) starters() (starters []string, _ error) {
+func (s conn) starters() (starters []string, _ error) {
 	if err := s.Reload(); err != nil { // systemd may not know the latest files
 		return nil, err
 	}

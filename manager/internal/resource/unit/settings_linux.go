@@ -16,22 +16,22 @@ func Describe(name string) (_ etc.Service, ok bool) {
 	if systemd.CheckMachine() != nil {
 		return etc.Service{}, false
 	}
-	all, err := readProperties(name, service.settings)
+	all, err := readProperties(name, conn.settings)
 	if err != nil || systemd.Property[string](all, "LoadState") != "loaded" {
 		return etc.Service{}, false
 	}
 	s := describe(all)
 	s.Files = append(s.Files, filepath.Dir(dropInOf(name))) // systemd knows a new drop-in only after a reload
 	times := sync.OnceValue(func() map[string]any {
-		now, _ := readProperties(name, service.Properties) // without them, each change counts
+		now, _ := readProperties(name, conn.Properties) // without them, each change counts
 		return now
 	})
 	s.HasWritten = func(modified time.Time) bool { return wasChanging(times(), modified) }
 	return s, true
 }
 
-func readProperties(name string, read func(service) (map[string]any, error)) (all map[string]any, _ error) {
-	err := withService(context.Background(), name, systemd.AnswerMax, func(s service) (err error) {
+func readProperties(name string, read func(conn) (map[string]any, error)) (all map[string]any, _ error) {
+	err := withService(context.Background(), name, systemd.AnswerMax, func(s conn) (err error) {
 		all, err = read(s)
 		return err
 	})

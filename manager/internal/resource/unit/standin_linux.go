@@ -15,6 +15,7 @@ import (
 
 	"github.com/regent/regent/manager/internal/resource/systemd"
 	"github.com/regent/regent/manager/local/samehost"
+	"github.com/regent/regent/policy/resource/service"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -22,10 +23,10 @@ import (
 // with the reason why the start has failed. It calls ended() if the started unit ends badly, or by itself. SIGTERM stops the unit.
 func (in StandIn) Run(env []string, started func(pid int, failure string), ended func(why string)) {
 	ctx := systemd.BecomeStandIn()
-	in.Kind = cmp.Or(in.Kind, Daemon)
+	in.Kind = cmp.Or(in.Kind, service.Daemon)
 	name, kind := in.Unit, in.Kind
 	endJournal := followJournal(name, kind)
-	if kind != Oneshot {
+	if kind != service.Oneshot {
 		go systemd.Tether(samehost.Unit(name).Processes)
 	}
 	k := Keeper{App: in.App, Log: slog.Default(), Remark: func(status.RemarkKind, string) {}}
@@ -35,29 +36,29 @@ func (in StandIn) Run(env []string, started func(pid int, failure string), ended
 		started(0, err.Error())
 		os.Exit(1)
 	}
-	noteHalfStarted(name, kind == Oneshot)
+	noteHalfStarted(name, kind == service.Oneshot)
 	st, err := start(ctx, name, kind)
 	hasStarted := err == nil
 	if hasStarted {
 		noteHalfStarted(name, false)
 		marker := markerOf(name) // whoever learns of the start may restart the unit at once
-		started(st.mainPID, "")
+		started(st.MainPID, "")
 		time.AfterFunc(10*time.Second, settleDown)
 		err = watch(ctx, name, kind, &st, marker)
 	}
 	_ = os.Remove(systemd.Condition.Of(name))
 	_ = unix.Flock(int(lock.Fd()), unix.LOCK_SH)
 	end := in.stop(ctx.Err() != nil, st, err)
-	end.started = hasStarted
+	end.Started = hasStarted
 	endJournal()
 	if _ = lock.Close(); !hasStarted {
-		started(0, cmp.Or(end.err, ctx.Err()).Error())
-	} else if end.hasFinished() {
+		started(0, cmp.Or(end.Err, ctx.Err()).Error())
+	} else if end.HasFinished() {
 		ended(name + " has stopped without an error")
-	} else if end.err != nil {
-		ended(end.err.Error())
+	} else if end.Err != nil {
+		ended(end.Err.Error())
 	}
-	os.Exit(end.exitCode())
+	os.Exit(end.ExitCode())
 }
 
 // settleDown makes a stand-in cheap, which from now on mostly sleeps.
@@ -93,14 +94,14 @@ func openGate(ctx context.Context, k Keeper, env []string) (*os.File, error) {
 	return lock, systemd.MeetCondition(k.Unit)
 }
 
-func start(ctx context.Context, name string, kind Kind) (st state, err error) {
+func start(ctx context.Context, name string, kind service.Kind) (st service.State, err error) {
 	defer systemd.StayAwake()()
-	if kind == Job {
+	if kind == service.Job {
 		return startJob(ctx, name)
 	}
-	err = withService(ctx, name, systemd.Forever, func(s service) (err error) { st, err = s.start(kind); return err })
-	if err == nil && !st.runsIn(samehost.Unit(name).Processes()) {
-		err = st.ending(name)
+	err = withService(ctx, name, systemd.Forever, func(s conn) (err error) { st, err = s.start(kind); return err })
+	if err == nil && !st.RunsIn(samehost.Unit(name).Processes()) {
+		err = st.Ending(name)
 	}
 	return st, err
 }

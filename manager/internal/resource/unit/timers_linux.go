@@ -16,7 +16,7 @@ func (k Keeper) remarkTimer(ctx context.Context, last string) (warning string) {
 		return ""
 	}
 	var timer string
-	if withService(ctx, k.Unit, systemd.WorkMax, func(s service) (err error) { timer, err = s.timer(); return err }) != nil {
+	if withService(ctx, k.Unit, systemd.WorkMax, func(s conn) (err error) { timer, err = s.timer(); return err }) != nil {
 		return last
 	}
 	if timer != "" {
@@ -30,7 +30,7 @@ func (k Keeper) remarkTimer(ctx context.Context, last string) (warning string) {
 }
 
 // timer returns a timer that triggers the unit, or "". systemd loads a disabled timer only when it is asked for its name.
-func (s service) timer() (string, error) {
+func (s conn) timer() (string, error) {
 	own, err := s.settings()
 	if err != nil {
 		return "", err

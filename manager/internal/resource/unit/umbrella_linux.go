@@ -7,36 +7,37 @@ import (
 	"strings"
 
 	"github.com/regent/regent/internal/host/disk"
+	"github.com/regent/regent/policy/resource/service"
 )
 
 // oneshotRefusal returns an error unless the unit's stop can undo its start.
-func (st state) oneshotRefusal(name string) error {
+func oneshotRefusal(st service.State, name string) error {
 	works := func(args []string) bool { return len(args) > 0 && filepath.Base(args[0]) != "true" }
-	starts, stops := slices.ContainsFunc(st.commands, works), slices.ContainsFunc(st.stopCommands, works)
+	starts, stops := slices.ContainsFunc(st.Commands, works), slices.ContainsFunc(st.StopCommands, works)
 	switch {
-	case !st.remains:
+	case !st.Remains:
 		return fmt.Errorf("%s has Type=oneshot without RemainAfterExit, so it is a job that ends. Give the app a schedule, or run it with: regent run --or-skip", name)
-	case stops && st.refusesStop:
+	case stops && st.RefusesStop:
 		return fmt.Errorf("%s has RefuseManualStop, so regent could not stop it. Remove that line from the unit", name)
-	case stops && (starts || len(st.commands) == 0 || len(st.parts) == 0):
+	case stops && (starts || len(st.Commands) == 0 || len(st.Parts) == 0):
 		return nil
 	}
-	if instances := st.instances(name); len(instances) > 0 {
+	if instances := instancesOf(st, name); len(instances) > 0 {
 		return fmt.Errorf("%s has Type=oneshot, and only stands for other units. Write unit: %s", name, strings.Join(instances[:min(len(instances), 3)], " or "))
 	}
 	return fmt.Errorf("%s has Type=oneshot and no ExecStop, so regent could not end its work. Add ExecStop, or name the unit that does the work", name)
 }
 
-// instances returns the services for which an umbrella unit stands. systemd knows only those that it has loaded.
-func (st state) instances(name string) []string {
-	all, prefix := slices.Clone(st.parts), strings.TrimSuffix(name, ".service")+"@"
-	files, _ := filepath.Glob(filepath.Join(filepath.Dir(st.fragment), prefix+"?*.service"))
-	for _, other := range slices.Concat(st.wants, st.requires, files) {
+// instancesOf returns the services for which an umbrella unit stands. systemd knows only those that it has loaded.
+func instancesOf(st service.State, name string) []string {
+	all, prefix := slices.Clone(st.Parts), strings.TrimSuffix(name, ".service")+"@"
+	files, _ := filepath.Glob(filepath.Join(filepath.Dir(st.Fragment), prefix+"?*.service"))
+	for _, other := range slices.Concat(st.Wants, st.Requires, files) {
 		if other = filepath.Base(other); strings.HasPrefix(other, prefix) {
 			all = append(all, other)
 		}
 	}
-	if len(all) > 0 || disk.Missing(filepath.Join(filepath.Dir(st.fragment), prefix+".service")) {
+	if len(all) > 0 || disk.Missing(filepath.Join(filepath.Dir(st.Fragment), prefix+".service")) {
 		slices.Sort(all)
 		return slices.Compact(all)
 	}

@@ -1,13 +1,14 @@
 // Package unit runs a systemd service as an app. Package systemd explains the stand-in, the gate, the seal and the tether.
 // The gate of a service is a drop-in. It makes systemd skip every start, unless the stand-in holds the exclusive lock of a file.
 //
-// The rules are in decide.go, which has no I/O. The other files read the facts, and carry out the steps.
+// The rules are in package policy/resource/service. This package reads the facts, and carries out the steps.
 package unit
 
 import (
 	"log/slog"
 
 	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/resource/service"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -24,7 +25,7 @@ type Keeper struct {
 type StandIn struct {
 	config.App
 
-	Kind Kind
+	Kind service.Kind
 }
 
 // Outline says which service a unit runs, and where that may keep its state.

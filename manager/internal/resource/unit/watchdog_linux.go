@@ -37,7 +37,7 @@ func FeedWatchdog(ctx context.Context, name string) error {
 
 // WatchdogTime returns the unit's WatchdogSec, or 0 if it has none.
 func WatchdogTime(ctx context.Context, name string) (limit time.Duration, _ error) {
-	err := withService(ctx, name, systemd.AnswerMax, func(s service) error {
+	err := withService(ctx, name, systemd.AnswerMax, func(s conn) error {
 		usec, err := systemd.ServiceProperty[uint64](s.Conn, "WatchdogUSec")
 		if usec < math.MaxInt64/uint64(time.Microsecond) {
 			limit = time.Duration(usec) * time.Microsecond
@@ -49,7 +49,7 @@ func WatchdogTime(ctx context.Context, name string) (limit time.Duration, _ erro
 
 // watchedProcess returns the main process of a unit with a watchdog, or 0.
 func watchedProcess(ctx context.Context, name string) (pid int32, _ error) {
-	err := withService(ctx, name, systemd.WorkMax, func(s service) error {
+	err := withService(ctx, name, systemd.WorkMax, func(s conn) error {
 		limit, err := systemd.ServiceProperty[uint64](s.Conn, "WatchdogUSec")
 		if limit == 0 || limit == math.MaxUint64 {
 			return err

@@ -148,6 +148,7 @@ func sanitize(in machine.Heartbeat) (b machine.Heartbeat, err error) {
 	for i := range b.Remarks {
 		r := &b.Remarks[i]
 		r.App, r.Kind, r.Text = labelOrEmpty(r.App, labelMax), labelOrEmpty(r.Kind, idMax), truncateText(r.Text)
+		r.Advice = truncateText(r.Advice)
 		if r.Time < 0 || r.Time >= timeEnd {
 			r.Time = 0
 		}

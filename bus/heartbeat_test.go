@@ -22,6 +22,7 @@ import (
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/standby"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 	"github.com/regent/regent/policy/trouble/fault"
 )
 
@@ -52,10 +53,11 @@ func fullBeat() machine.Heartbeat {
 			{App: "shut", Unable: status.StandingDenied, Epoch: 1<<52 - 1},
 			{App: "slow", Unready: true, Reach: policy.Reach{Answered: 2, Quiet: 1, Lost: 1, Down: 1, RouterAnswers: 1, RouterSilent: 1}, Condition: policy.Condition{StatusText: "loading", Healthy: true, Check: "not ready"}},
 		},
-		Identity: "2026-01-02T15:04:05.123456789Z/4be1", Memory: true, Vouches: true, Together: true, Jobs: true, JobsFollow: true, Orders: true, Disk: "3f9a0c71b2de", CopyOf: "77c1e09ab3f4", Overdue: true, Answers: true, BadDisk: true, WardenFails: true, Held: []machine.HeldMove{{Pause: 7, App: "web", Text: "the return of web"}},
+		Capability: machine.Numbered,
+		Identity:   "2026-01-02T15:04:05.123456789Z/4be1", Memory: true, Vouches: true, Together: true, Jobs: true, JobsFollow: true, Orders: true, Disk: "3f9a0c71b2de", CopyOf: "77c1e09ab3f4", Overdue: true, Answers: true, BadDisk: true, WardenFails: true, Held: []machine.HeldMove{{Pause: 7, App: "web", Text: "the return of web"}},
 		Config:      &policy.Files{State: policy.FilesChanged, OtherSpec: true, Cookie: "0123456789abcdef", Hashes: map[string]string{"apps.runs": "fedcba9876543210"}},
 		Waiting:     []string{"node3@lxw to come", "a quorum"},
-		Remarks:     status.Remarks{{App: "runs", Kind: status.RemarkKilled, Text: "it was killed", Time: 1767366245123}},
+		Remarks:     status.Remarks{{App: "runs", Kind: trouble.Killed, Text: "it was killed. Wait", Advice: "Wait", Time: 1767366245123}},
 		FileSystems: []machine.FileSystem{{App: "runs", Path: "/srv/a b", UUID: "5f0c1d52-7a3e-4b86-9c41-2d6e8b0a7f13"}},
 		Edition:     4, Changes: true, Direct: true, Asks: true, Rest: "yes", Short: 1e9, WhyLong: "it needs three voters",
 		Seq: 4711, Heard: []machine.Echo{{Process: "8b1d6a3c-2a0e-4a39-8a53-5c1f0a7d9e02", N: 12}},

@@ -10,7 +10,7 @@ import (
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
-	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // newStorage connects the stamps and the copies of the apps' data to the node's other parts.
@@ -23,8 +23,8 @@ func (n *Node) newStorage() *storage.Copies {
 		Lost: func(app policy.App, epoch policy.Epoch, loss appdata.Loss) {
 			n.agent.Note(audit.Event{Type: audit.DataLost, App: app, Node: n.Name(), From: loss.Holder, Epoch: epoch, Detail: loss.String(), Warning: true})
 		},
-		Remark: func(app policy.App, trouble string) {
-			n.agent.Post(machine.Remarked{App: app, Kind: status.RemarkStamp, Text: trouble})
+		Remark: func(app policy.App, text string) {
+			n.agent.Post(machine.Remarked{App: app, Kind: trouble.Stamp, Text: text})
 		},
 	})
 	c := storage.NewCopies(storage.CopiesSettings{

@@ -8,13 +8,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/regent/regent/cmd/regent/internal/doctor"
 	"github.com/regent/regent/cmd/regent/internal/nodefile"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/applying"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // untried returns, for each node, what it could not try. An address of a voter that only waits for that voter's restart counts as tried.
@@ -82,7 +82,7 @@ func bootDoubts(reloads []nodePlan) (notes []string) {
 
 // badFileStays tells the user that a refusal has not undone an edit in place.
 func badFileStays(n node.Name, path string) error {
-	restore := "sudo cp " + doctor.ShellWord(path+applying.AppliedSuffix) + " " + doctor.ShellWord(path)
+	restore := "sudo cp " + trouble.ShellWord(path+applying.AppliedSuffix) + " " + trouble.ShellWord(path)
 	return failure("apply on "+string(n), "%s is the refused file, and the node would use it at its next boot. To restore the last applied file, run on %s: %s", path, n.Host(), restore)
 }
 

@@ -16,7 +16,6 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/service"
-	"github.com/regent/regent/cmd/regent/internal/doctor"
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/applying"
@@ -120,7 +119,7 @@ func (f *applyFlags) deliverAndApply(ctx context.Context, c *client, k *courier)
 	}
 	err = f.applyInstalled(ctx, c, p.Plan)
 	if err != nil && len(p.replaced) > 0 {
-		warnf(f.command, "the nodes keep the new file. To go back, run on %s: regent apply %s", p.replaced[0].name.Host(), doctor.ShellWord(p.replaced[0].Path+applying.BackupSuffix))
+		warnf(f.command, "the nodes keep the new file. To go back, run on %s: regent apply %s", p.replaced[0].name.Host(), trouble.ShellWord(p.replaced[0].Path+applying.BackupSuffix))
 	}
 	return err
 }

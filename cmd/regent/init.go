@@ -26,6 +26,7 @@ import (
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
 func newInit() *cobra.Command {
@@ -104,7 +105,7 @@ func (s *setup) locate(cmd *cobra.Command, _ []string) (err error) {
 	switch s.systemd = s.dir == "" && notBooted == nil && slices.Contains([]string{"enabled", "disabled", "linked", "masked"}, unit); {
 	case s.dir != "":
 		s.dir, err = filepath.Abs(s.dir)
-		s.dirFlag = " --dir " + doctor.ShellWord(s.dir)
+		s.dirFlag = " --dir " + trouble.ShellWord(s.dir)
 	case os.Getuid() == 0:
 		s.dir, s.data, s.sudo = filepath.Dir(serviceCookie), "/var/lib/regent", "sudo "
 	case s.systemd:

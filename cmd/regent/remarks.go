@@ -10,6 +10,7 @@ import (
 	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // stoppingVerbs are the requests that can stop an app. A start does so if the app runs on a worse node.
@@ -18,7 +19,7 @@ var stoppingVerbs = []string{
 }
 
 // foretold are the remarks whose cause a command has named before its request.
-var foretold = []status.RemarkKind{status.RemarkAdopting, status.RemarkStopped, status.RemarkUnstarted, status.RemarkUnreleased, status.RemarkStorage}
+var foretold = []trouble.Kind{trouble.Adopting, trouble.Stopped, trouble.Unstarted, trouble.Unreleased, trouble.Storage}
 
 // watchRemarks is called before node n gets a request. done() then warns of what the nodes have noticed since, such as a killed app.
 func (c *client) watchRemarks(ctx context.Context, n node.Name, r service.Request) (done func()) {
@@ -38,7 +39,7 @@ func (c *client) watchRemarks(ctx context.Context, n node.Name, r service.Reques
 		witness = cmp.Or(witness, a.Node)
 		if r.Verb == service.VerbStart {
 			c.warnOnce(explain.RemarkLines(before, func(_ status.Node, r status.Remark) bool {
-				return (r.App == a.Name || slices.Contains(a.Together, r.App)) && (r.Kind == status.RemarkMount || r.Kind == status.RemarkTimer)
+				return (r.App == a.Name || slices.Contains(a.Together, r.App)) && (r.Kind == trouble.Mount || r.Kind == trouble.Timer)
 			}))
 		}
 	}
@@ -58,7 +59,7 @@ func (c *client) watchRemarks(ctx context.Context, n node.Name, r service.Reques
 func drbdWarnings(doc *status.Document, r service.Request) []string {
 	return explain.RemarkLines(doc, func(_ status.Node, remark status.Remark) bool {
 		a := doc.FindApp(remark.App)
-		if a == nil || remark.Kind != status.RemarkDRBD && remark.Kind != status.RemarkDRBDBehind {
+		if a == nil || remark.Kind != trouble.DRBD && remark.Kind != trouble.DRBDBehind {
 			return false
 		}
 		switch r.Verb {

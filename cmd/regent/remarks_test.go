@@ -6,14 +6,15 @@ import (
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
 func TestOnlyAMoveOfAnAppOnDRBDIsWarnedOf(t *testing.T) {
 	doc := &status.Document{
 		Nodes: []status.Node{{Name: "n@a", Remarks: status.Remarks{
-			{App: "db", Kind: status.RemarkDRBDBehind, Text: "not in sync"},
-			{App: "db", Kind: status.RemarkDiskFull, Text: "no room"},
-			{Kind: status.RemarkDRBD, Text: "not supported"},
+			{App: "db", Kind: trouble.DRBDBehind, Text: "not in sync"},
+			{App: "db", Kind: trouble.DiskFull, Text: "no room"},
+			{Kind: trouble.DRBD, Text: "not supported"},
 		}}},
 		Apps: []status.App{
 			{Name: "db", Node: "n@a", Together: []policy.App{"promote"}},

@@ -18,7 +18,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/regent/regent/bus"
-	"github.com/regent/regent/cmd/regent/internal/doctor"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/manager/local/samehost"
 	"github.com/regent/regent/manager/singleton/campaign"
@@ -27,6 +26,7 @@ import (
 	"github.com/regent/regent/policy/candidate"
 	"github.com/regent/regent/policy/checkup"
 	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // Exit codes of "regent run". All others belong to the command.
@@ -363,7 +363,7 @@ func findProgram(name string) (string, error) {
 func shellWords(args []string) string {
 	var words []string
 	for _, arg := range args {
-		words = append(words, doctor.ShellWord(arg))
+		words = append(words, trouble.ShellWord(arg))
 	}
 	return strings.Join(words, " ")
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // RetryPause is the time between two looks at the cluster.
@@ -89,7 +90,7 @@ func waitReason(doc *status.Document, what string, app policy.App) string {
 	}
 	if app == "" {
 		moving = append(moving, explain.RemarkLines(doc, func(_ status.Node, r status.Remark) bool {
-			return r.Kind == status.RemarkAdopting || r.Kind == status.RemarkStray
+			return r.Kind == trouble.Adopting || r.Kind == trouble.Stray
 		})...)
 	}
 	return strings.Join(append([]string{what}, moving...), ". ")

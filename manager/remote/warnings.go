@@ -13,6 +13,7 @@ import (
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/standby/rehearsal"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // What does the target of a planned move have differently from the owner?
@@ -77,7 +78,7 @@ func unlikeLines(doc *status.Document, app policy.App, n node.Name) []string {
 // storageLines names the data that the app's group would not find on another machine.
 func storageLines(doc *status.Document, a *status.App) []string {
 	return explain.RemarkLines(doc, func(_ status.Node, r status.Remark) bool {
-		return r.Kind == status.RemarkStorage && (r.App == a.Name || slices.Contains(a.Together, r.App))
+		return r.Kind == trouble.Storage && (r.App == a.Name || slices.Contains(a.Together, r.App))
 	})
 }
 
@@ -87,7 +88,7 @@ var stoppingVerbs = []string{
 }
 
 // foretold are the remarks whose cause a command has named before its request.
-var foretold = []status.RemarkKind{status.RemarkAdopting, status.RemarkStopped, status.RemarkUnstarted, status.RemarkUnreleased, status.RemarkStorage}
+var foretold = []trouble.Kind{trouble.Adopting, trouble.Stopped, trouble.Unstarted, trouble.Unreleased, trouble.Storage}
 
 // watchRemarks is called before node n gets a request. done() then warns of what the nodes have noticed since, such as a killed app.
 func (c *Command) watchRemarks(ctx context.Context, n node.Name, r service.Request) (done func()) {
@@ -126,7 +127,7 @@ func remarksBefore(doc *status.Document, r service.Request) []string {
 		return lines
 	}
 	return append(lines, explain.RemarkLines(doc, func(_ status.Node, r status.Remark) bool {
-		return (r.App == a.Name || slices.Contains(a.Together, r.App)) && (r.Kind == status.RemarkMount || r.Kind == status.RemarkTimer)
+		return (r.App == a.Name || slices.Contains(a.Together, r.App)) && (r.Kind == trouble.Mount || r.Kind == trouble.Timer)
 	})...)
 }
 
@@ -134,7 +135,7 @@ func remarksBefore(doc *status.Document, r service.Request) []string {
 func drbdWarnings(doc *status.Document, r service.Request) []string {
 	return explain.RemarkLines(doc, func(_ status.Node, remark status.Remark) bool {
 		a := doc.FindApp(remark.App)
-		if a == nil || remark.Kind != status.RemarkDRBD && remark.Kind != status.RemarkDRBDBehind {
+		if a == nil || remark.Kind != trouble.DRBD && remark.Kind != trouble.DRBDBehind {
 			return false
 		}
 		switch r.Verb {

@@ -33,18 +33,15 @@ func (i Expiry) Text(now time.Time) string {
 // namedMax keeps the advice within the size of a remark.
 const namedMax = 3
 
-// ExpiryRemark returns the text of a status.Remark about the items that are due, or "".
-func ExpiryRemark(now time.Time, items []Expiry, advice string) string {
+// ExpiryText names the items that are due. It is empty if there are none.
+func ExpiryText(now time.Time, items []Expiry) string {
 	var texts []string
 	for _, i := range slices.SortedStableFunc(slices.Values(items), func(a, b Expiry) int { return a.Ends.Compare(b.Ends) }) {
 		if i.IsDue(now) && len(texts) < namedMax && !slices.Contains(texts, i.Text(now)) {
 			texts = append(texts, i.Text(now))
 		}
 	}
-	if len(texts) == 0 {
-		return ""
-	}
-	return strings.Join(texts, ", and ") + ". " + advice
+	return strings.Join(texts, ", and ")
 }
 
 // AskServers reports whether a node should fetch the certificates of its servers again. An open connection keeps showing

@@ -3,9 +3,7 @@
 package checkup
 
 import (
-	"strings"
 	"time"
-	"unicode"
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
@@ -51,42 +49,4 @@ type System struct {
 	Arch   string `json:"arch"`
 	Kernel string `json:"kernel"` // empty: unknown
 	CPUs   int    `json:"cpus"`
-}
-
-// Program is a program of an app that can't start, or another thing that the app lacks.
-type Program struct {
-	App   policy.App `json:"app"`
-	Key   string     `json:"key"` // the key in the app's configuration, such as command or floating_ip
-	Name  string     `json:"name"`
-	Fault Fault      `json:"fault"`
-	Why   string     `json:"why,omitempty"` // for BadUnit, Unusable and NotPermitted: the cause and the way out
-}
-
-// Fault says why a program can't start.
-type Fault string
-
-// The faults. A newer node may send others.
-const (
-	Missing       Fault = "missing"
-	NotExecutable Fault = "not_executable"
-	NoInterpreter Fault = "no_interpreter"
-	NoDirectory   Fault = "no_directory"
-	NoUser        Fault = "no_user"
-	Unguarded     Fault = "unguarded" // the disk can be mounted, but has neither mmp nor a watchdog
-	Escapes       Fault = "escapes"   // the program can start, but regent can't stop its work
-	BadUnit       Fault = "bad_unit"
-	Unusable      Fault = "unusable"      // something else that the app needs, such as an address
-	NotPermitted  Fault = "not_permitted" // like Unusable, but the examining process only lacks a right
-)
-
-// ProgramName returns the part of a command that may leave its machine. People sometimes write a whole
-// shell line as the first item, so the name ends at the first space or "=".
-func ProgramName(command []string) string {
-	if len(command) == 0 {
-		return ""
-	}
-	if i := strings.IndexFunc(command[0], func(r rune) bool { return r == '=' || unicode.IsSpace(r) }); i >= 0 {
-		return command[0][:i] + "…"
-	}
-	return command[0]
 }

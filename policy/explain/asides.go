@@ -9,13 +9,14 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // What do the views tell although it is no trouble?
 
 // Asides returns what is worth knowing about the cluster, and is not among its troubles.
 func Asides(d *status.Document) []string {
-	unreleased := RemarkLines(d, func(_ status.Node, r status.Remark) bool { return r.Kind == status.RemarkUnreleased })
+	unreleased := RemarkLines(d, func(_ status.Node, r status.Remark) bool { return r.Kind == trouble.Unreleased })
 	return slices.Concat(singletonLease(d), unreleased, excludedStandbys(d))
 }
 

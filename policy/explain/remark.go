@@ -10,11 +10,11 @@ import (
 )
 
 // isHistory reports whether the remark only tells what has happened, or what an operator has done.
-func isHistory(r status.Remark) bool { return !r.IsTrouble() || r.Kind == status.RemarkUnreleased }
+func isHistory(r status.Remark) bool { return !r.IsTrouble() || r.Kind == trouble.Unreleased }
 
 // subjectOf returns what the remark is about.
 func subjectOf(r status.Remark) string {
-	if r.Kind == status.RemarkUnreleased {
+	if r.Kind == trouble.Unreleased {
 		return "systemd"
 	}
 	return cmp.Or(string(r.App), "regent")
@@ -43,6 +43,6 @@ func RemarkLines(d *status.Document, fits func(status.Node, status.Remark) bool)
 // openServer covers a cluster that has only candidates of "regent run", and so no node that could make the remark.
 func (f *finder) openServer() {
 	if f.OpenServer {
-		f.add(trouble.Trouble{Kind: trouble.OpenServer, Text: status.OpenServerCause, Advice: status.OpenServerAdvice})
+		f.add(trouble.ServerIsOpen)
 	}
 }

@@ -7,26 +7,27 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
 func TestKillsNeverCrowdTroubleOut(t *testing.T) {
-	mount := status.Remark{App: "db", Kind: status.RemarkMount, Text: "mounts", Time: 1}
+	mount := status.Remark{App: "db", Kind: trouble.Mount, Text: "mounts", Time: 1}
 	all := status.Remarks{}.With(mount)
 	for i := range 2 * status.RemarksMax {
-		all = all.With(status.Remark{App: policy.App(fmt.Sprint("app", i)), Kind: status.RemarkKilled, Text: "killed"})
+		all = all.With(status.Remark{App: policy.App(fmt.Sprint("app", i)), Kind: trouble.Killed, Text: "killed"})
 	}
-	again := status.Remark{App: "app0", Kind: status.RemarkKilled, Text: "killed", Time: 3}
-	all = all.With(again).With(status.Remark{App: "db", Kind: status.RemarkMount, Text: "mounts", Time: 2})
+	again := status.Remark{App: "app0", Kind: trouble.Killed, Text: "killed", Time: 3}
+	all = all.With(again).With(status.Remark{App: "db", Kind: trouble.Mount, Text: "mounts", Time: 2})
 	if shown := all.Shown(); len(shown) != status.RemarksMax || shown[0] != mount || shown[1] != again {
 		t.Errorf("got %v", shown)
 	}
-	if left := all.With(status.Remark{App: "db", Kind: status.RemarkMount}); slices.Contains(left, mount) || all[0] != mount {
+	if left := all.With(status.Remark{App: "db", Kind: trouble.Mount}); slices.Contains(left, mount) || all[0] != mount {
 		t.Errorf("got %v, and the original has become %v", left, all)
 	}
 }
 
 func TestOnlyPresentTroubleFailsTheCheck(t *testing.T) {
-	for kind, want := range map[status.RemarkKind][]string{status.RemarkMount: {"db on n@a, n@b: cause. Advice"}, "newer": {"db on n@a, n@b: cause. Advice"}, status.RemarkKilled: nil, status.RemarkStopped: nil} {
+	for kind, want := range map[trouble.Kind][]string{trouble.Mount: {"db on n@a, n@b: cause. Advice"}, "newer": {"db on n@a, n@b: cause. Advice"}, trouble.Killed: nil, trouble.Stopped: nil} {
 		said := status.Remarks{{App: "db", Kind: kind, Text: "cause. Advice"}}
 		d := status.Document{Quorum: status.Quorum{OK: true}, Nodes: []status.Node{{Name: "n@a", Remarks: said}, {Name: "n@b", Remarks: said}, {Name: "n@c"}}}
 		if v := Check(&d); !slices.Equal(v.Reasons, want) || (v.Level == AllWell) != (want == nil) {
@@ -38,19 +39,19 @@ func TestOnlyPresentTroubleFailsTheCheck(t *testing.T) {
 func TestNoticesAboutDRBDHideNoTrouble(t *testing.T) {
 	var all status.Remarks
 	for i := range status.RemarksMax {
-		all = all.With(status.Remark{App: policy.App(fmt.Sprint("app", i)), Kind: status.RemarkDRBD, Text: "not supported"})
+		all = all.With(status.Remark{App: policy.App(fmt.Sprint("app", i)), Kind: trouble.DRBD, Text: "not supported"})
 	}
-	full := status.Remark{App: "db", Kind: status.RemarkDiskFull, Text: "no room"}
+	full := status.Remark{App: "db", Kind: trouble.DiskFull, Text: "no room"}
 	if shown := all.With(full).Shown(); !slices.Contains(shown, full) {
 		t.Errorf("got %v", shown)
 	}
 }
 
 func TestAnOpenServerFailsTheCheck(t *testing.T) {
-	said := status.Remarks{{Kind: status.RemarkOpenServer, Text: status.OpenServerText}}
+	said := status.Remarks{{Kind: trouble.OpenServer, Text: trouble.ServerIsOpen.Sentence()}}
 	withNodes := status.Document{Quorum: status.Quorum{OK: true}, Nodes: []status.Node{{Name: "n@a", Remarks: said}, {Name: "n@b", Remarks: said}}}
 	withoutNodes := status.Document{Quorum: status.Quorum{OK: true}, OpenServer: true}
-	for want, d := range map[string]status.Document{"regent on n@a, n@b: " + status.OpenServerText: withNodes, status.OpenServerText: withoutNodes} {
+	for want, d := range map[string]status.Document{"regent on n@a, n@b: " + trouble.ServerIsOpen.Sentence(): withNodes, trouble.ServerIsOpen.Sentence(): withoutNodes} {
 		if v := Check(&d); v.Level != Degraded || !slices.Equal(v.Reasons, []string{want}) {
 			t.Errorf("got %+v, want %q", v, want)
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // pastText says when the app last ran on a standby, and how its rehearsal has ended. It is empty if nothing is known.
@@ -49,6 +50,6 @@ const portTakenWords = "another program has a port of the app there"
 // isPortTaken covers the app's whole group.
 func isPortTaken(d *status.Document, a *status.App, on node.Name) bool {
 	return slices.ContainsFunc(d.FindNode(on).Remarks, func(r status.Remark) bool {
-		return r.Kind == status.RemarkPortTaken && slices.Contains(a.Group(), r.App)
+		return r.Kind == trouble.PortTaken && slices.Contains(a.Group(), r.App)
 	})
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
@@ -134,8 +133,10 @@ func (f *finder) remarks(fits func(status.Remark) bool) {
 			}
 			same := func(o status.Remark) bool { return o.App == r.App && o.Text == r.Text }
 			alike := f.NodesWhere(func(o status.Node) bool { return slices.ContainsFunc(o.Remarks, same) })
-			cause, advice, _ := strings.Cut(status.OneLine(r.Text), ". ")
-			t := trouble.Trouble{Kind: trouble.Kind(r.Kind), App: r.App, Node: n.Name, Advice: advice, Diagnosis: cause}
+			t := r.Trouble()
+			cause := status.OneLine(t.Text)
+			t.Node = n.Name
+			t.Diagnosis = cause
 			t.Text = fmt.Sprintf("%s on %s: %s", subjectOf(r), status.Join(alike, ", "), cause)
 			if r.App != "" {
 				t.Diagnosis = fmt.Sprintf("app %s: %s", r.App, cause)

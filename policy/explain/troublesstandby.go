@@ -37,7 +37,7 @@ func (f *finder) unableStandbys(a *status.App) {
 // stateExplains reports whether a standby only lacks stranded state, for which the holder's remark has the cure.
 func (f *finder) stateExplains(a *status.App, c status.Candidate) bool {
 	isCure := func(r status.Remark) bool {
-		return r.Kind == status.RemarkStorage && (r.App == a.Name || slices.Contains(a.Together, r.App))
+		return r.Kind == trouble.Storage && (r.App == a.Name || slices.Contains(a.Together, r.App))
 	}
 	return c.Standing == status.StandingIncomplete && len(a.Stranded) > 0 && slices.ContainsFunc(f.FindNode(a.DataOn).Remarks, isCure)
 }

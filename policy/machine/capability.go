@@ -8,6 +8,7 @@ import (
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // Capability is the one number by which a node says what it can do. Raise it when other nodes must know of a new
@@ -40,15 +41,13 @@ func (m *Machine) refuseOldNodes() {
 			names = append(names, mb.name)
 		}
 	}
-	remark := Remarked{Kind: status.RemarkTooOld}
+	remark := Remarked{Kind: trouble.TooOld, Advice: "Upgrade regent there"}
 	if len(names) > 0 {
-		remark.Text = fmt.Sprintf(tooOld, status.JoinFirst(names, 5, ", "))
+		remark.Text = fmt.Sprintf("a version before 0.6.0 runs on %s, and is refused as a standby", status.JoinFirst(names, 5, ", "))
 	}
 	before := m.remarks
 	remark.apply(m)
 	if remark.Text != "" && !slices.Equal(before, m.remarks) {
-		m.emit(audit.Event{Type: audit.NodeRefused, Node: names[0], Warning: true, Detail: remark.Text})
+		m.emit(audit.Event{Type: audit.NodeRefused, Node: names[0], Warning: true, Detail: trouble.Trouble(remark).Sentence()})
 	}
 }
-
-const tooOld = "a version before 0.6.0 runs on %s, and is refused as a standby. Upgrade regent there"

@@ -7,6 +7,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // Do all nodes of an app see the same disk? The stamp has the last word, but a node reads it only after a mount, which writes.
@@ -47,9 +48,9 @@ func (m *facts) fileSystemsOn(n node.Name) []FileSystem {
 func (m *facts) otherDisks(n node.Name) (remarks status.Remarks) {
 	for _, seen := range m.fileSystemsOn(n) {
 		if by, uuid := m.leadingUUID(seen); by != "" && uuid != seen.UUID {
-			text := fmt.Sprintf("its disk for %s is not that of %s: the file system has the UUID %s, not %s. Connect the same disk to all machines, or correct mount.device",
-				seen.Path, by, seen.UUID, uuid)
-			remarks = remarks.With(status.Remark{App: seen.App, Kind: status.RemarkOtherDisk, Text: text})
+			text := fmt.Sprintf("its disk for %s is not that of %s: the file system has the UUID %s, not %s", seen.Path, by, seen.UUID, uuid)
+			found := trouble.Trouble{App: seen.App, Kind: trouble.OtherDisk, Text: text, Advice: "Connect the same disk to all machines, or correct mount.device"}
+			remarks = remarks.With(status.RemarkOf(found, 0))
 		}
 	}
 	return remarks

@@ -6,7 +6,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine/internal/fitness"
 	"github.com/regent/regent/policy/node"
-	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // A rehearsal is two takeovers: to a standby, and back. The node that had the app gives both commands, and package rehearsal
@@ -143,7 +143,7 @@ func (m *Machine) overrulingNode(a *app) node.Name {
 func (m *facts) refuseByProblem(a *app, c *call) *Refusal {
 	problem := c.Problem
 	for _, r := range m.remarks {
-		if r.Kind == status.RemarkPortTaken && m.isAboutGroup(r, a) && !c.Trial && !c.Returns {
+		if r.Kind == trouble.PortTaken && m.isAboutGroup(r, a) && !c.Trial && !c.Returns {
 			problem = cmp.Or(problem, r.Text)
 		}
 	}

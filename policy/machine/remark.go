@@ -6,14 +6,15 @@ import (
 
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
-// Remarked sets or withdraws a remark of this node: see status.Remarks.With. The machine adds the time.
-type Remarked status.Remark
+// Remarked reports a trouble of this node's machine. Without a text, it withdraws the one of that kind and app.
+type Remarked trouble.Trouble
 
 func (in Remarked) apply(m *Machine) {
-	in.Time = m.cfg.Wall()
-	if now := m.remarks.With(status.Remark(in)); !slices.Equal(now, m.remarks) {
+	remark := status.RemarkOf(trouble.Trouble(in), m.cfg.Wall())
+	if now := m.remarks.With(remark); !slices.Equal(now, m.remarks) {
 		m.remarks = now
 		m.markChanged()
 		m.touchNode(m.self)
@@ -24,7 +25,7 @@ func (in Remarked) apply(m *Machine) {
 // that unit has no lease, and no other copy may start beside it. It outlives its node, too. So do stray containers.
 func (m *facts) earlierCopy(a *app) node.Name {
 	stops := func(r status.Remark) bool {
-		return (isAdopting(r) || r.Kind == status.RemarkStray) && m.isAboutGroup(r, a)
+		return (isAdopting(r) || r.Kind == trouble.Stray) && m.isAboutGroup(r, a)
 	}
 	if slices.ContainsFunc(m.remarks, stops) {
 		return m.cfg.Self
@@ -64,7 +65,7 @@ func (m *facts) followsMountBar(a *app) bool {
 }
 
 func (m *facts) foreignMountOf(fits func(status.Remark) bool) (_ node.Name, text string) {
-	isForeign := func(r status.Remark) bool { return r.Kind == status.RemarkForeignMount && fits(r) }
+	isForeign := func(r status.Remark) bool { return r.Kind == trouble.ForeignMount && fits(r) }
 	if i := slices.IndexFunc(m.remarks, isForeign); i >= 0 {
 		return m.cfg.Self, m.remarks[i].Text
 	}
@@ -81,7 +82,7 @@ func (m *facts) isAboutGroup(r status.Remark, a *app) bool {
 	return r.App == a.App || slices.ContainsFunc(m.group(a), func(b *app) bool { return b.App == r.App })
 }
 
-func isAdopting(r status.Remark) bool { return r.Kind == status.RemarkAdopting }
+func isAdopting(r status.Remark) bool { return r.Kind == trouble.Adopting }
 
 func (mb *member) remarks() status.Remarks {
 	if !mb.isUp() {

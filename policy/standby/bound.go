@@ -65,6 +65,9 @@ func (b Bound) IsElsewhere(owner node.Name, network string) bool {
 // Needs reports whether the app could not listen beside this socket.
 func (b Bound) Needs(s Socket) bool { return slices.ContainsFunc(b.Sockets, s.Collides) }
 
+// TakenAdvice goes with TakenText.
+const TakenAdvice = "Stop that program, or give it another port. To find it, run on that machine: ss -tulpn"
+
 // TakenText tells people about the sockets that are in an app's way. It is empty if there are none.
 func TakenText(taken []Socket) string {
 	var ports []string
@@ -74,6 +77,5 @@ func TakenText(taken []Socket) string {
 	if len(ports) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("another program has the port %s, so the app could not listen there. Stop that program, or give it another port. To find it, run on that machine: ss -tulpn",
-		strings.Join(slices.Compact(ports), " and "))
+	return fmt.Sprintf("another program has the port %s, so the app could not listen there", strings.Join(slices.Compact(ports), " and "))
 }

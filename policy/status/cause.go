@@ -60,7 +60,7 @@ const (
 // StartsNowhere follows the name of an app in its error, if a failed cleanup blocks it on all nodes.
 const StartsNowhere = " starts nowhere (on_failure: block): "
 
-// WaitsForUnmount is the error of an app whose disk has a RemarkForeignMount with this text.
+// WaitsForUnmount is the error of an app whose disk has a trouble.ForeignMount with this text.
 func WaitsForUnmount(n node.Name, text string) string {
 	return "waits for an unmount on " + string(n) + ": " + text
 }

@@ -49,7 +49,7 @@ type Document struct {
 	// Zone is the reader's time zone, for the times in sentences; nil: UTC.
 	Zone *time.Location `json:"-"`
 
-	OpenServer bool `json:"-"` // a client that finds no node has seen what RemarkOpenServer says
+	OpenServer bool `json:"-"` // a client that finds no node has seen what trouble.OpenServer says
 }
 
 // TimeFormat is the format of times in sentences.

@@ -1,5 +1,7 @@
 package trouble
 
+import "slices"
+
 // Kind names one thing that can be wrong. Scripts and alert rules compare with its value.
 type Kind string
 
@@ -81,7 +83,7 @@ const (
 	CopyWaits      Kind = "copy_waits"
 )
 
-// Remarks of nodes. Each has the value of its status.RemarkKind, and needs no other condition.
+// What a node notices on its own machine. It reports these as remarks, so they need no other condition.
 const (
 	Mount        Kind = "mount"
 	Adopting     Kind = "adopting"
@@ -110,6 +112,24 @@ const (
 	ServerCertificate  Kind = "server_certificate"
 	OpenServer         Kind = "open_server"
 )
+
+// What a node reports too, although it only tells what has happened, or what an operator has done. No list of troubles has these.
+const (
+	Killed     Kind = "killed"     // a planned stop has ended in a kill
+	Stopped    Kind = "stopped"    // the node has stopped containers that ran without regent
+	Unreleased Kind = "unreleased" // units that are no longer apps still can't start
+)
+
+// What only "regent doctor" finds, when it examines the apps of a machine.
+const (
+	CannotStart Kind = "cannot_start"
+	Unguarded   Kind = "unguarded"
+)
+
+var ofDoctor = []Row{
+	{Kind: CannotStart, Level: Degraded, Fails: true, Topic: "programs", Meaning: "an app lacks something that its start needs"},
+	{Kind: Unguarded, Level: Notice, Topic: "programs", Meaning: "regent can't stop all of an app's work"},
+}
 
 // Row declares a kind.
 type Row struct {
@@ -221,9 +241,9 @@ var Table = []Row{
 
 // Row returns the declaration of a kind. A kind that the table lacks counts as OtherRemark.
 func (k Kind) Row() Row {
-	for _, r := range Table {
-		if r.Kind == k {
-			return r
+	for _, rows := range [][]Row{Table, ofDoctor} {
+		if i := slices.IndexFunc(rows, func(r Row) bool { return r.Kind == k }); i >= 0 {
+			return rows[i]
 		}
 	}
 	return OtherRemark.Row()

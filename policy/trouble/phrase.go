@@ -97,3 +97,25 @@ func OneLine(s string) string {
 	s = strings.ReplaceAll(strings.TrimSpace(s), "\n", "; ")
 	return strings.Join(strings.FieldsFunc(s, func(r rune) bool { return unicode.In(r, unicode.Cc, unicode.Bidi_Control) }), " ")
 }
+
+// KilledInStop is the report of an app that has not stopped in time.
+func KilledInStop(cause error) Trouble {
+	return Trouble{Kind: Killed, Text: fmt.Sprintf("it was killed in a planned stop, and may have lost unsaved data: %v", cause)}
+}
+
+// ServerIsOpen is the trouble of the kind OpenServer.
+var ServerIsOpen = Trouble{
+	Kind:   OpenServer,
+	Text:   "the external NATS has neither TLS nor a login, so anybody on the network can control the cluster",
+	Advice: "Give its servers a login. First read docs/nats.md, If your servers already have streams",
+}
+
+var plainWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
+
+// ShellWord quotes a word for a command that people copy into a shell.
+func ShellWord(s string) string {
+	if plainWord.MatchString(s) {
+		return s
+	}
+	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+}

@@ -1,5 +1,5 @@
-// Package trouble (not for users) declares what can be wrong with a cluster. status.Document.Troubles finds the troubles, and
-// each view only lists them.
+// Package trouble (not for users) declares what can be wrong with a cluster. A node reports what it notices on its own
+// machine as a Trouble. explain.Troubles adds what follows from the status, and each view only lists them.
 //
 // A new kind needs its row in kinds.go, its condition in policy/explain/troubles*.go, and an example in
 // tests/kit/troubled.
@@ -40,6 +40,18 @@ type Trouble struct {
 	Steps     string `json:"-"`
 
 	Implied bool `json:"-"` // another trouble of the list says it too, so a view with little room leaves it out
+}
+
+// Quoting returns a trouble with the text of an error. Such a text has the way out after its first full stop.
+func Quoting(kind Kind, text string) Trouble {
+	cause, advice, _ := strings.Cut(OneLine(text), ". ")
+	return Trouble{Kind: kind, Text: cause, Advice: advice}
+}
+
+// About returns the trouble as one of an app.
+func (t Trouble) About(app policy.App) Trouble {
+	t.App = app
+	return t
 }
 
 // Sentence says what is wrong, and what to do.

@@ -9,12 +9,12 @@ import (
 	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
-	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 	"github.com/regent/regent/tests/kit/scope"
 )
 
 func mounted(text string) machine.Remarked {
-	return machine.Remarked{App: "myapp", Kind: status.RemarkForeignMount, Text: text}
+	return machine.Remarked{App: "myapp", Kind: trouble.ForeignMount, Text: text}
 }
 
 // endsOfAMount are the ways in which a foreign mount on n3 can end.
@@ -44,7 +44,7 @@ func TestForeignMountDelaysARestart(t *testing.T) {
 func TestForeignMountOfAnotherMemberDelaysNoRestart(t *testing.T) {
 	g := bootGroup(t, func(_ *cluster, follower *machine.AppConfig) { restarting(follower) })
 	g.wantSteps(groupOnN1)
-	g.node("n3").step(machine.Remarked{App: "vip", Kind: status.RemarkForeignMount, Text: "it is mounted"})
+	g.node("n3").step(machine.Remarked{App: "vip", Kind: trouble.ForeignMount, Text: "it is mounted"})
 	g.wantSteps("")
 	g.node("n1").crash("myapp", false)
 	g.wantSteps("-myapp@n1 +myapp@n1")

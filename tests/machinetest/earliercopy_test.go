@@ -5,12 +5,12 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy/machine"
-	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 	"github.com/regent/regent/tests/kit/scope"
 )
 
 func adopting(text string) machine.Remarked {
-	return machine.Remarked{App: "myapp", Kind: status.RemarkAdopting, Text: text}
+	return machine.Remarked{App: "myapp", Kind: trouble.Adopting, Text: text}
 }
 
 func TestNoStartBesideAnEarlierCopy(t *testing.T) {

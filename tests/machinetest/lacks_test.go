@@ -11,6 +11,7 @@ import (
 	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
 func TestNothingPromisesAStandbyWhosePortIsTaken(t *testing.T) {
@@ -19,7 +20,7 @@ func TestNothingPromisesAStandbyWhosePortIsTaken(t *testing.T) {
 		n.boot()
 	}
 	c.run(10 * time.Second)
-	c.node("n2").step(machine.Remarked{App: "myapp", Kind: status.RemarkPortTaken, Text: "another program has the port 80/tcp"})
+	c.node("n2").step(machine.Remarked{App: "myapp", Kind: trouble.PortTaken, Text: "another program has the port 80/tcp"})
 	c.order("n2", takeMyapp, "80/tcp")
 	c.run(time.Second)
 	c.wantOn("n1")
@@ -35,7 +36,7 @@ func TestNothingPromisesAStandbyWhosePortIsTaken(t *testing.T) {
 			t.Errorf("%s says %q", view, text)
 		}
 	}
-	c.node("n2").step(machine.Remarked{App: "myapp", Kind: status.RemarkPortTaken})
+	c.node("n2").step(machine.Remarked{App: "myapp", Kind: trouble.PortTaken})
 	c.order("n2", takeMyapp, "ok")
 }
 

@@ -3,7 +3,7 @@ package sim
 import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
-	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // With Knobs.Eligible, every app also has an address and a disk. During faults, each node finds a random state of the
@@ -20,7 +20,7 @@ var reaches = []policy.ReachFinding{
 
 // examineMachine reports whether the node has found a fault.
 func (w *World) examineMachine(a *simNode, app policy.App) (fault bool) {
-	found, mount := reaches[0], machine.Remarked{App: app, Kind: status.RemarkForeignMount}
+	found, mount := reaches[0], machine.Remarked{App: app, Kind: trouble.ForeignMount}
 	if w.round.faults {
 		if w.checks.happens(0.8) {
 			return false // nothing has changed

@@ -464,7 +464,7 @@ var packageTeeth = []tooth{
 		{"policy/job/timer.go", `!f.Held && f.Bar == ""`, "!f.Held"},
 	}},
 	{name: "an app starts beside the unit that a node takes over", pkg: "tests/machinetest", by: "TestNoStartBesideAnEarlierCopy", edits: []edit{
-		{inMachine + "remark.go", "return (isAdopting(r) || r.Kind == status.RemarkStray) && ", "return false && "},
+		{inMachine + "remark.go", "return (isAdopting(r) || r.Kind == trouble.Stray) && ", "return false && "},
 	}},
 	{name: "package manager: the state file is not synced", pkg: "internal/host/disk", by: "TestFileIsSynced", edits: []edit{
 		{"internal/host/disk/write.go", "return file.Sync()", "return nil"},

@@ -67,7 +67,7 @@ func (all Devices) Unsupported() string {
 	for _, d := range all {
 		files = append(files, "/dev/"+d.Name)
 	}
-	return fmt.Sprintf("%s: %s. If an app uses it, %s", list(files, ", "), Risk, WayOut)
+	return fmt.Sprintf("%s: %s", list(files, ", "), Risk)
 }
 
 // Behind returns the remark about the devices whose two disks are not both current, or "".
@@ -81,5 +81,11 @@ func (all Devices) Behind() string {
 	if len(lacks) == 0 {
 		return ""
 	}
-	return "DRBD is not in sync: " + list(lacks, ", ") + ". Move no app that uses it, and see: drbdadm status"
+	return "DRBD is not in sync: " + list(lacks, ", ")
 }
+
+// What to do about Unsupported, and about Behind.
+const (
+	IfUnsupported = "If an app uses it, " + WayOut
+	IfBehind      = "Move no app that uses it, and see: drbdadm status"
+)

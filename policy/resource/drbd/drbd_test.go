@@ -34,7 +34,7 @@ func TestADeviceIsBehindUnlessBothDisksAreCurrent(t *testing.T) {
 	} {
 		one := Devices{{Name: name, State: states[name]}}
 		got := one.Behind()
-		if (got == "") != (lack == "") || lack != "" && !strings.Contains(got, "/dev/"+name+" "+lack+". ") {
+		if (got == "") != (lack == "") || lack != "" && !strings.HasSuffix(got, "/dev/"+name+" "+lack) {
 			t.Errorf("%s: got %q, want %q", name, got, lack)
 		}
 		if got := one.Unsupported(); !strings.Contains(got, "/dev/"+name+": "+Risk) {

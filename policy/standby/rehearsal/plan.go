@@ -11,6 +11,7 @@ import (
 	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 	"github.com/regent/regent/policy/trouble/fault"
 )
 
@@ -102,9 +103,9 @@ func unsettled(d *status.Document, a *status.App) string {
 		for _, r := range n.Remarks {
 			switch {
 			case r.App != a.Name:
-			case r.Kind == status.RemarkStorage:
+			case r.Kind == trouble.Storage:
 				return fmt.Sprintf("might start without its data. On %s, %s", n.Name, r.Text)
-			case r.Kind == status.RemarkDRBDBehind:
+			case r.Kind == trouble.DRBDBehind:
 				return fmt.Sprintf("might start on old data. On %s, %s", n.Name, r.Text)
 			case slices.Contains(blockingRemarks, r.Kind):
 				return fmt.Sprintf("might not start again. On %s, %s", n.Name, r.Text)
@@ -115,7 +116,7 @@ func unsettled(d *status.Document, a *status.App) string {
 }
 
 // blockingRemarks keep all nodes from claiming an app, or the owner from passing the check of its data.
-var blockingRemarks = []status.RemarkKind{status.RemarkAdopting, status.RemarkStray, status.RemarkForeignMount, status.RemarkStamp}
+var blockingRemarks = []trouble.Kind{trouble.Adopting, trouble.Stray, trouble.ForeignMount, trouble.Stamp}
 
 // JoinMax is how long a rehearsal waits for a standby that IsJoining.
 const JoinMax = 5 * time.Second

@@ -6,6 +6,7 @@ import (
 
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
 func TestAProjectIsNotRehearsedOnWhatIsKnownToBeWrong(t *testing.T) {
@@ -20,11 +21,11 @@ func TestAProjectIsNotRehearsedOnWhatIsKnownToBeWrong(t *testing.T) {
 	if b, c := Lack(d, Group(a), "b@h"), Lack(d, Group(a), "c@h"); !strings.Contains(b, "site.conf") || c != "" {
 		t.Errorf("b lacks %q, and c %q", b, c)
 	}
-	d.Nodes[0].Remarks = status.Remarks{{App: "shop", Kind: status.RemarkStorage, Text: "the volume db has no place"}}
+	d.Nodes[0].Remarks = status.Remarks{{App: "shop", Kind: trouble.Storage, Text: "the volume db has no place"}}
 	if why := Refusal(d, a, ""); !strings.Contains(why, "the volume db has no place") {
 		t.Errorf("a volume without a place gives %q", why)
 	}
-	d.Nodes[0].Remarks = status.Remarks{{App: "shop", Kind: status.RemarkDRBDBehind, Text: "DRBD is not in sync"}}
+	d.Nodes[0].Remarks = status.Remarks{{App: "shop", Kind: trouble.DRBDBehind, Text: "DRBD is not in sync"}}
 	if why := Refusal(d, a, ""); !strings.Contains(why, "DRBD is not in sync") {
 		t.Errorf("a disconnected device gives %q", why)
 	}

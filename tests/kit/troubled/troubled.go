@@ -71,11 +71,11 @@ func files(state policy.FileState) func(cluster) {
 	}
 }
 
-func remark(kind status.RemarkKind) func(cluster) {
+func remark(kind trouble.Kind) func(cluster) {
 	return func(c cluster) { c.n2.Remarks = status.Remarks{{App: "web", Kind: kind, Text: "a cause. Its way out"}} }
 }
 
-func nodeRemark(kind status.RemarkKind) func(cluster) {
+func nodeRemark(kind trouble.Kind) func(cluster) {
 	return func(c cluster) { c.n2.Remarks = status.Remarks{{Kind: kind, Text: "a cause. Its way out"}} }
 }
 
@@ -170,26 +170,26 @@ var examples = map[trouble.Kind]func(cluster){
 		c.standby.Standing = status.StandingNoData
 	},
 
-	trouble.Mount:        remark(status.RemarkMount),
-	trouble.Adopting:     remark(status.RemarkAdopting),
-	trouble.TooOld:       nodeRemark(status.RemarkTooOld),
-	trouble.Replaced:     remark(status.RemarkReplaced),
-	trouble.ForeignMount: remark(status.RemarkForeignMount),
-	trouble.SecondHolder: remark(status.RemarkSecondHolder),
-	trouble.Stamp:        remark(status.RemarkStamp),
-	trouble.Mounting:     remark(status.RemarkMounting),
-	trouble.Unstarted:    remark(status.RemarkUnstarted),
-	trouble.DiskFull:     remark(status.RemarkDiskFull),
-	trouble.OtherDisk:    remark(status.RemarkOtherDisk),
-	trouble.DRBD:         remark(status.RemarkDRBD),
-	trouble.DRBDBehind:   remark(status.RemarkDRBDBehind),
-	trouble.PortTaken:    remark(status.RemarkPortTaken),
-	trouble.Stray:        remark(status.RemarkStray),
-	trouble.Container:    remark(status.RemarkContainer),
-	trouble.Escapes:      remark(status.RemarkEscapes),
-	trouble.Storage:      remark(status.RemarkStorage),
-	trouble.Timer:        remark(status.RemarkTimer),
-	trouble.VoterAddress: remark(status.RemarkVoterAddress),
+	trouble.Mount:        remark(trouble.Mount),
+	trouble.Adopting:     remark(trouble.Adopting),
+	trouble.TooOld:       nodeRemark(trouble.TooOld),
+	trouble.Replaced:     remark(trouble.Replaced),
+	trouble.ForeignMount: remark(trouble.ForeignMount),
+	trouble.SecondHolder: remark(trouble.SecondHolder),
+	trouble.Stamp:        remark(trouble.Stamp),
+	trouble.Mounting:     remark(trouble.Mounting),
+	trouble.Unstarted:    remark(trouble.Unstarted),
+	trouble.DiskFull:     remark(trouble.DiskFull),
+	trouble.OtherDisk:    remark(trouble.OtherDisk),
+	trouble.DRBD:         remark(trouble.DRBD),
+	trouble.DRBDBehind:   remark(trouble.DRBDBehind),
+	trouble.PortTaken:    remark(trouble.PortTaken),
+	trouble.Stray:        remark(trouble.Stray),
+	trouble.Container:    remark(trouble.Container),
+	trouble.Escapes:      remark(trouble.Escapes),
+	trouble.Storage:      remark(trouble.Storage),
+	trouble.Timer:        remark(trouble.Timer),
+	trouble.VoterAddress: remark(trouble.VoterAddress),
 
 	trouble.ReplicaDown:   replicaIs(replica.Down),
 	trouble.ReplicaBehind: replicaIs(replica.Behind),
@@ -197,10 +197,10 @@ var examples = map[trouble.Kind]func(cluster){
 		c.Quorum = status.Quorum{OK: true, Mode: status.External, Servers: 1, Leader: "s1", Room: 3}
 	},
 	trouble.RoleLoginExpires:   func(c cluster) { c.EndingLogins = []string{"the login of alice expires on 2030-01-02 at 03:04 UTC"} },
-	trouble.LoginExpires:       nodeRemark(status.RemarkLoginExpires),
-	trouble.CertificateExpires: nodeRemark(status.RemarkCertificateExpires),
-	trouble.ServerCertificate:  nodeRemark(status.RemarkServerCertificate),
-	trouble.OpenServer:         nodeRemark(status.RemarkOpenServer),
+	trouble.LoginExpires:       nodeRemark(trouble.LoginExpires),
+	trouble.CertificateExpires: nodeRemark(trouble.CertificateExpires),
+	trouble.ServerCertificate:  nodeRemark(trouble.ServerCertificate),
+	trouble.OpenServer:         nodeRemark(trouble.OpenServer),
 
 	trouble.OtherRemark: remark("of_a_newer_node"),
 }

@@ -133,7 +133,7 @@ func slew(name, host string, ppm *float64) Check {
 }
 
 func disk(name, host string, d checkup.Disk) Check {
-	dir := ShellWord(d.Dir)
+	dir := trouble.ShellWord(d.Dir)
 	makeRoom := fmt.Sprintf("free some space on %s. To see what is used up, run there: df -h %s; df -i %[2]s", host, dir)
 	space := fmt.Sprintf("%d of %d MiB free", d.Free>>20, d.Total>>20)
 	switch room := d.Room(); {

@@ -1,11 +1,8 @@
 package doctor
 
 import (
-	"cmp"
-	"fmt"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/checkup"
@@ -69,33 +66,7 @@ func Programs(c *config.Config, self node.Name, running *checkup.Machine) (check
 }
 
 func brokenProgram(name, host string, p checkup.Program) Check {
-	what, file := fmt.Sprintf("app %s, %s: %s", p.App, p.Key, p.Name), ShellWord(p.Name)
-	orFix := fmt.Sprintf("or correct apps.%s.%s and run: regent apply FILE", p.App, p.Key)
-	switch p.Fault {
-	case checkup.Missing:
-		if filepath.Base(p.Name) == p.Name {
-			return failed(name, "install the program on "+host+", "+orFix, "%s is missing: it is not in PATH", what)
-		}
-		return failed(name, "install the program on "+host+", "+orFix, "%s is missing: no such file", what)
-	case checkup.NotExecutable:
-		if filepath.Base(p.Name) == p.Name {
-			file = "DIR/" + file
-		}
-		return failed(name, "on "+host+", run: chmod +x "+file, "%s is not executable", what)
-	case checkup.NoInterpreter:
-		return failed(name, "install the interpreter. To see its name, run on "+host+": head -1 "+file, "%s is a script, and its interpreter is missing", what)
-	case checkup.NoDirectory:
-		return failed(name, fmt.Sprintf("on %s, create the directory of apps.%s.dir. Run: mkdir -p DIR", host, p.App), "app %s: its working directory is missing", p.App)
-	case checkup.Unguarded:
-		return warning(name, "set the key watchdog. Or, for ext4, stop the app and run: tune2fs -O mmp "+file,
-			"app %s: if all processes of regent are killed together, two machines can mount %s", p.App, p.Name)
-	case checkup.Escapes:
-		return warning(name, config.Escape(p.Name).Hint(), "app %s: %s", p.App, config.Escape(p.Name).Warning())
-	case checkup.BadUnit, checkup.Unusable, checkup.NotPermitted:
-		cause, fix, _ := strings.Cut(p.Why, ". ")
-		return failed(name, "on "+host+": "+cmp.Or(fix, "repair that, "+orFix), "app %s: %s", p.App, cause)
-	case checkup.NoUser:
-		return failed(name, fmt.Sprintf("on %s, create the user and group of apps.%s. Run: useradd --system USER", host, p.App), "app %s: its user or group does not exist", p.App)
-	}
-	return failed(name, "on "+host+", run: regent doctor", "%s can't start (%s)", what, p.Fault)
+	c := checkOf(p.Trouble(host))
+	c.Name = name
+	return c
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 	"github.com/regent/regent/tests/kit/troubled"
 )
 
@@ -15,7 +16,7 @@ func TestManyAppsWithoutAQuorumHideNoTroubleOfAMachine(t *testing.T) {
 	d := troubled.Well()
 	d.Quorum.OK = false
 	d.Apps = slices.Repeat([]status.App{{Name: "web", State: status.AppBlocked, Cause: status.CauseStore}}, 30)
-	d.Nodes[0].Remarks = status.Remarks{{App: "web", Kind: status.RemarkStray, Text: "containers run without regent"}}
+	d.Nodes[0].Remarks = status.Remarks{{App: "web", Kind: trouble.Stray, Text: "containers run without regent"}}
 	if got := fmt.Sprint(Cluster(d)); !strings.Contains(got, "containers run without regent") {
 		t.Error(got)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/regent/regent/policy/checkup"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // This file decides what may go into a report. Nobody can recognise a secret in free text. So free text
@@ -31,7 +32,7 @@ var ownTexts = []string{
 }
 
 // ownRemarks are the remarks whose texts have only names, paths and dates.
-var ownRemarks = []status.RemarkKind{status.RemarkMount, status.RemarkAdopting, status.RemarkLoginExpires, status.RemarkCertificateExpires, status.RemarkServerCertificate, status.RemarkOpenServer}
+var ownRemarks = []trouble.Kind{trouble.Mount, trouble.Adopting, trouble.LoginExpires, trouble.CertificateExpires, trouble.ServerCertificate, trouble.OpenServer}
 
 // publicSettings are the texts of a configuration that are names, addresses, paths or words of regent. A report
 // leaves out the text of every other key, whatever its type. Numbers and the names in mappings stay.

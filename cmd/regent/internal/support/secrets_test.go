@@ -7,6 +7,7 @@ import (
 
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
 func TestEventsOfNewerNodesKeepNoFreeText(t *testing.T) {
@@ -22,7 +23,7 @@ func TestEventsOfNewerNodesKeepNoFreeText(t *testing.T) {
 }
 
 func TestOnlyKnownRemarksKeepTheirText(t *testing.T) {
-	remarks := status.Remarks{{Kind: status.RemarkMount, Text: "srv.mount"}, {Kind: "newer", Text: "SECRET"}}
+	remarks := status.Remarks{{Kind: trouble.Mount, Text: "srv.mount"}, {Kind: "newer", Text: "SECRET"}}
 	if got := Status(&status.Document{Nodes: []status.Node{{Remarks: remarks}}}).Nodes[0].Remarks; got[0] != remarks[0] || got[1].Text != Removed {
 		t.Error(got)
 	}

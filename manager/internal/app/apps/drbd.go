@@ -9,9 +9,8 @@ import (
 	"github.com/regent/regent/manager/internal/resource/mount"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
-	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/resource/drbd"
-	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // watchDRBD warns of each DRBD device of this machine, until ctx ends.
@@ -21,9 +20,9 @@ func (r *Reloader) watchDRBD(ctx context.Context) {
 		found := r.drbdByApp()
 		for _, apps := range []map[policy.App]drbd.Devices{named, found} {
 			for app := range apps {
-				r.Runners.Remark(machine.Remarked{App: app, Kind: status.RemarkDRBD, Text: found[app].Unsupported()})
+				r.Runners.Remark(trouble.Trouble{App: app, Kind: trouble.DRBD, Text: found[app].Unsupported(), Advice: drbd.IfUnsupported})
 				if app != "" { // another program's device must not fail the check of all apps
-					r.Runners.Remark(machine.Remarked{App: app, Kind: status.RemarkDRBDBehind, Text: found[app].Behind()})
+					r.Runners.Remark(trouble.Trouble{App: app, Kind: trouble.DRBDBehind, Text: found[app].Behind(), Advice: drbd.IfBehind})
 				}
 			}
 		}

@@ -12,7 +12,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/machine"
-	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // watchForeignMounts names the disks of apps that the kernel holds here for somebody else, until ctx ends. The files
@@ -29,7 +29,7 @@ func (r *Reloader) watchForeignMounts(ctx context.Context) {
 		found := lookout.Foreign(disks)
 		for _, apps := range []map[policy.App]string{named, found} {
 			for app := range apps {
-				r.Runners.Remark(machine.Remarked{App: app, Kind: status.RemarkForeignMount, Text: found[app]})
+				r.Runners.Remark(trouble.Trouble{App: app, Kind: trouble.ForeignMount, Text: found[app]})
 			}
 		}
 		named = found

@@ -8,7 +8,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/machine"
-	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // WatchNetworks tells the state machine whether clients could reach the floating addresses here, until ctx ends.
@@ -18,7 +18,7 @@ func (r *Reloader) WatchNetworks(ctx context.Context) {
 	defer async.Start(ctx, func(ctx context.Context) {
 		floatingip.Watch(ctx, configs, func(app policy.App, f floatingip.Finding) {
 			r.Agent.Post(machine.ReachProbed{App: app, ReachFinding: f.ReachFinding})
-			r.Agent.Post(machine.Remarked{App: app, Kind: status.RemarkSecondHolder, Text: f.SecondHolder})
+			r.Agent.Post(machine.Remarked{App: app, Kind: trouble.SecondHolder, Text: f.SecondHolder})
 		}, r.Runners.Log)
 	})()
 	var told *config.Config

@@ -16,8 +16,7 @@ import (
 	"github.com/regent/regent/manager/local"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
-	"github.com/regent/regent/policy/machine"
-	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // Refusals adds to those of the files what only systemd and the scripts say. It skips a unit that this machine lacks.
@@ -105,7 +104,7 @@ func (r *Reloader) remarkEscape(c *config.Config, app policy.App, text string) {
 		r.escapes = map[policy.App]string{}
 	}
 	r.escapes[app] = text
-	r.Runners.Remark(machine.Remarked{App: app, Kind: status.RemarkEscapes, Text: text})
+	r.Runners.Remark(trouble.Trouble{App: app, Kind: trouble.Escapes, Text: text})
 }
 
 // forgetEscapes withdraws the remarks about apps that a reload removes. The caller holds r.mu.
@@ -113,7 +112,7 @@ func (r *Reloader) forgetEscapes(next *config.Config) {
 	for app := range r.escapes {
 		if _, stays := next.App(app); !stays {
 			delete(r.escapes, app)
-			r.Runners.Remark(machine.Remarked{App: app, Kind: status.RemarkEscapes})
+			r.Runners.Remark(trouble.Trouble{App: app, Kind: trouble.Escapes})
 		}
 	}
 }

@@ -28,6 +28,7 @@ import (
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/trouble"
 	"github.com/regent/regent/policy/trouble/fault"
 )
 
@@ -119,7 +120,7 @@ type Settings struct {
 	Copies    *storage.Copies
 	Deadline  func() time.Duration // when the lease ends
 	Abort     func(app policy.App, reason error)
-	Remark    func(machine.Remarked)
+	Remark    func(trouble.Trouble)
 	Log       *slog.Logger
 
 	WatchState func(workload.Definition, *run.Instance) (end func()) // see workload.Host

@@ -18,9 +18,8 @@ import (
 	"github.com/regent/regent/policy/appdata"
 	"github.com/regent/regent/policy/appdata/trap"
 	"github.com/regent/regent/policy/config"
-	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
-	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
 const storageEvery = 2 * standbyEvery
@@ -115,7 +114,7 @@ func (r *Reloader) remark(c *config.Config, app policy.App, text string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if c == r.Agent.Config() {
-		r.Runners.Remark(machine.Remarked{App: app, Kind: status.RemarkStorage, Text: text})
+		r.Runners.Remark(trouble.Trouble{App: app, Kind: trouble.Storage, Text: text})
 	}
 }
 
@@ -144,7 +143,7 @@ func (r *Reloader) renewStorage(old, next *config.Config) (await func(context.Co
 	apps := r.withStorageIn(next)
 	for _, app := range r.withStorageIn(old) {
 		if !slices.ContainsFunc(apps, func(a config.App) bool { return a.Name == app.Name }) {
-			r.Runners.Remark(machine.Remarked{App: app.Name, Kind: status.RemarkStorage})
+			r.Runners.Remark(trouble.Trouble{App: app.Name, Kind: trouble.Storage})
 		}
 	}
 	r.forgetEscapes(next)

@@ -17,8 +17,8 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/appdata/trap"
 	"github.com/regent/regent/policy/config"
-	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
 func (r *Reloader) survey(files *config.Config, plan config.Reload) *config.Survey {
@@ -109,7 +109,7 @@ func (r *Reloader) watchUnits(ctx context.Context) {
 		}
 		now := slices.DeleteFunc(r.unreleased(used), unitnote.IsReleased) // a release may leave a unit blocked
 		if !slices.Equal(now, left) {
-			remark := machine.Remarked{Kind: status.RemarkUnreleased}
+			remark := trouble.Trouble{Kind: trouble.Unreleased}
 			if len(now) > 0 {
 				remark.Text = config.UnreleasedText(now...)
 			}
@@ -123,9 +123,9 @@ func (r *Reloader) watchUnits(ctx context.Context) {
 func (r *Reloader) remarkUnstarted(u stoppedUnit) (over bool) {
 	a := r.statusOf(u.App)
 	over = !r.Agent.Config().TakesUnit(r.Roster.Self, u.Unit) || a.Wanted || a.Order != nil && a.Order.At.UTC().After(u.at)
-	remark := machine.Remarked{App: u.App, Kind: status.RemarkUnstarted}
+	remark := trouble.Trouble{App: u.App, Kind: trouble.Unstarted, Advice: "Run: regent apply"}
 	if !over && r.applies.Load() == 0 {
-		remark.Text = fmt.Sprintf("a reload has stopped %s, and nobody has started the app. Run: regent apply", u.Unit)
+		remark.Text = fmt.Sprintf("a reload has stopped %s, and nobody has started the app", u.Unit)
 	}
 	r.Runners.Remark(remark)
 	return over

@@ -11,8 +11,7 @@ import (
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager/internal/app/osproc"
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/policy/machine"
-	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
 type keeper struct {
@@ -64,14 +63,14 @@ func (a *Runners) keepUnits() {
 		kept[app.Unit] = keeper{wanted, cancel, adopted}
 		log := a.Log.With("app", string(app.Name), "unit", app.Unit)
 		var wasAdopting atomic.Bool
-		remark := func(kind status.RemarkKind, text string) {
-			if kind == status.RemarkAdopting && wasAdopting.Swap(text != "") && text == "" {
+		remark := func(t trouble.Trouble) {
+			if t.Kind == trouble.Adopting && wasAdopting.Swap(t.Text != "") && t.Text == "" {
 				a.Copies.Of(app.Name).LookAgain() // before the end of the remark lets another node start
 			}
 			if ctx.Err() == nil {
-				a.Remark(machine.Remarked{App: app.Name, Kind: kind, Text: text})
+				a.Remark(t.About(app.Name))
 			}
-			if kind == status.RemarkAdopting {
+			if t.Kind == trouble.Adopting {
 				async.Offer(announced, struct{}{})
 			}
 		}
@@ -88,12 +87,12 @@ func (a *Runners) keepUnits() {
 		if old.end(); kept[unit].end == nil {
 			a.Log.Info("no app has this unit any longer, and it stays stopped", "unit", unit, "hint", "to give it back to systemd, and to see where its data is, run: regent release "+unit)
 		}
-		a.Remark(machine.Remarked{App: old.app, Kind: status.RemarkMount})
-		a.Remark(machine.Remarked{App: old.app, Kind: status.RemarkContainer})
-		a.Remark(machine.Remarked{App: old.app, Kind: status.RemarkTimer})
+		a.Remark(trouble.Trouble{App: old.app, Kind: trouble.Mount})
+		a.Remark(trouble.Trouble{App: old.app, Kind: trouble.Container})
+		a.Remark(trouble.Trouble{App: old.app, Kind: trouble.Timer})
 		if kept[unit].app != old.app {
-			a.Remark(machine.Remarked{App: old.app, Kind: status.RemarkAdopting})
-			a.Remark(machine.Remarked{App: old.app, Kind: status.RemarkStray})
+			a.Remark(trouble.Trouble{App: old.app, Kind: trouble.Adopting})
+			a.Remark(trouble.Trouble{App: old.app, Kind: trouble.Stray})
 		}
 	}
 	var firstRounds sync.WaitGroup

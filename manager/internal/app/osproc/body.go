@@ -23,7 +23,7 @@ import (
 	"github.com/regent/regent/policy/checkup"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/resource/service"
-	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // body is what the process of a Runner does. It executes a program, or it stands in for a systemd unit or a Compose project.
@@ -76,7 +76,7 @@ func (c Command) body() body {
 
 // Keep keeps the unit or the Compose project stopped unless it runs as an app, until ctx ends. It returns when it has tried that once.
 // An empty text withdraws a remark.
-func (c Command) Keep(ctx context.Context, log *slog.Logger, remark func(kind status.RemarkKind, text string)) {
+func (c Command) Keep(ctx context.Context, log *slog.Logger, remark func(trouble.Trouble)) {
 	c.body().keep(ctx, unit.Keeper{App: c.App, Log: log, Remark: remark})
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/standby"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // Does another program have an app's port on this standby? That is only a remark, because the start may end that program.
@@ -117,7 +118,7 @@ func (w *portWatch) remark(strays map[policy.App][]procinfo.Listener) {
 	for _, apps := range []map[policy.App][]procinfo.Listener{w.strays, strays} {
 		for app := range apps {
 			if !slices.Equal(w.strays[app], strays[app]) {
-				w.Agent.Post(machine.Remarked{App: app, Kind: status.RemarkPortTaken, Text: standby.TakenText(socketsOf(strays[app]))})
+				w.Agent.Post(machine.Remarked{App: app, Kind: trouble.PortTaken, Text: standby.TakenText(socketsOf(strays[app])), Advice: standby.TakenAdvice})
 			}
 		}
 	}

@@ -10,8 +10,7 @@ import (
 	"github.com/regent/regent/manager/internal/resource/mount"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
-	"github.com/regent/regent/policy/machine"
-	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // disks are the key "mount".
@@ -50,8 +49,8 @@ func (d disks) Take(h Host, i *run.Instance, s run.Start) (func() error, error) 
 func (d disks) on(h Host) mount.Disks {
 	return mount.Disks{
 		App: d.App, GroupsFile: h.Guard.Groups.Path(), Deadline: h.Deadline, Log: h.Log,
-		Remark: func(kind status.RemarkKind, text string) {
-			h.Remark(machine.Remarked{App: d.Name, Kind: kind, Text: text})
+		Remark: func(t trouble.Trouble) {
+			h.Remark(t.About(d.Name))
 		},
 	}
 }

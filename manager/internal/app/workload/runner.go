@@ -16,7 +16,7 @@ import (
 	"github.com/regent/regent/manager/internal/node/keys"
 	"github.com/regent/regent/manager/internal/storage"
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // Host is what a node offers to its apps.
@@ -31,7 +31,7 @@ type Host struct {
 	Copies    *storage.Copies
 	Deadline  func() time.Duration // when the lease ends
 	Abort     func(app policy.App, reason error)
-	Remark    func(machine.Remarked)
+	Remark    func(trouble.Trouble)
 	Log       *slog.Logger
 
 	// WatchState looks for the state of an instance until end() is called, which takes a last look. Both may be nil.

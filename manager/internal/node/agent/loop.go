@@ -17,7 +17,7 @@ import (
 	"github.com/regent/regent/policy/applying"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/machine"
-	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 	"github.com/regent/regent/policy/trouble/fault"
 )
 
@@ -411,7 +411,7 @@ func (l *loop) startApp(a machine.StartApp) {
 		l.active.Delete(a.App)
 		if err := i.Result().StopErr; err != nil {
 			l.opts.Logger.Warn("the app was killed in a planned stop", "app", string(a.App), "cause", err)
-			l.Post(machine.Remarked{App: a.App, Kind: status.RemarkKilled, Text: status.KilledText(err)})
+			l.Post(machine.Remarked(trouble.KilledInStop(err).About(a.App)))
 		}
 		if err := i.Result().CleanupErr; err != nil {
 			l.Post(machine.CleanupFailed{Run: a.Run, Error: truncate(err.Error()), Fault: fault.Of(err)})

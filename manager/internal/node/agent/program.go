@@ -6,7 +6,7 @@ import (
 	"github.com/regent/regent/manager/internal/app/run"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
-	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // reportReplaced makes a remark while an instance runs a program that has been replaced on disk.
@@ -18,12 +18,12 @@ func (l *loop) reportReplaced(app policy.App, i *run.Instance) {
 			gone = true
 		case path := <-i.Replaced():
 			if path != "" {
-				text = fmt.Sprintf("its program %s was replaced on disk, and the old one still runs. Run: regent restart %s", path, app)
+				text = fmt.Sprintf("its program %s was replaced on disk, and the old one still runs", path)
 			}
 		}
 		if text != shown {
 			shown = text
-			l.Post(machine.Remarked{App: app, Kind: status.RemarkReplaced, Text: text})
+			l.Post(machine.Remarked{App: app, Kind: trouble.Replaced, Text: text, Advice: "Run: regent restart " + string(app)})
 		}
 	}
 }

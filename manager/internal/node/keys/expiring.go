@@ -12,7 +12,7 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/policy/access"
-	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // This file reads when the logins and certificates of a node end. Package access judges them.
@@ -32,7 +32,7 @@ type ExpiryWatch struct {
 	Login   cred.Access
 	Page    string  // the file with the certificate of the page; empty: none
 	Servers Servers // nil: the voters' certificates never end
-	Remark  func(kind status.RemarkKind, text string)
+	Remark  func(trouble.Trouble)
 }
 
 // Run keeps the node's remarks current until ctx ends.
@@ -43,25 +43,25 @@ func (w ExpiryWatch) Run(ctx context.Context) {
 	var ofServers []access.Expiry
 	var askedAt time.Time
 	var reconnects uint64
-	said := map[status.RemarkKind]string{}
-	say := func(kind status.RemarkKind, items []access.Expiry, advice string) {
-		if text := access.ExpiryRemark(time.Now(), items, advice); text != said[kind] {
+	said := map[trouble.Kind]string{}
+	say := func(kind trouble.Kind, items []access.Expiry, advice string) {
+		if text := access.ExpiryText(time.Now(), items); text != said[kind] {
 			said[kind] = text
-			w.Remark(kind, text)
+			w.Remark(trouble.Trouble{Kind: kind, Text: text, Advice: advice})
 		}
 	}
 	for {
-		say(status.RemarkLoginExpires, w.logins(), "Replace the file. The node needs no restart")
-		say(status.RemarkCertificateExpires, w.files(), "Replace the file. The node needs no restart")
+		say(trouble.LoginExpires, w.logins(), "Replace the file. The node needs no restart")
+		say(trouble.CertificateExpires, w.files(), "Replace the file. The node needs no restart")
 		if w.Servers != nil {
 			count := w.Servers.Reconnects()
-			if access.AskServers(time.Since(askedAt), said[status.RemarkServerCertificate] != "", count != reconnects) {
+			if access.AskServers(time.Since(askedAt), said[trouble.ServerCertificate] != "", count != reconnects) {
 				askedAt, reconnects = time.Now(), count
 				if chains := w.Servers.Chains(ctx); len(chains) > 0 { // an expired certificate lets nobody in
 					ofServers = itemsOf(chains)
 				}
 			}
-			say(status.RemarkServerCertificate, ofServers, "Replace that certificate, and reload the servers")
+			say(trouble.ServerCertificate, ofServers, "Replace that certificate, and reload the servers")
 		}
 		if !bus.SleepToBeat(ctx, readEvery) {
 			return

@@ -32,7 +32,7 @@ func TestLoginInACredsFile(t *testing.T) {
 		if err := os.WriteFile(w.Login.Creds, text, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if got := access.ExpiryRemark(now, w.logins(), "Replace it"); !strings.Contains(got, want) || (got == "") != (want == "") {
+		if got := access.ExpiryText(now, w.logins()); !strings.Contains(got, want) || (got == "") != (want == "") {
 			t.Errorf("a login that ends at %d: %q, want %q", ends, got, want)
 		}
 	}

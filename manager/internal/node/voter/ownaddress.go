@@ -11,11 +11,12 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/manager/internal/node/roster"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // WatchAddress reports for as long as the machine lacks an address at which the others seek this voter. Nothing else
 // would show that, because the voter's outgoing connections still work. An empty text ends the report.
-func (s *Seat) WatchAddress(ctx context.Context, report func(text string)) {
+func (s *Seat) WatchAddress(ctx context.Context, report func(trouble.Trouble)) {
 	var seen []string
 	for had, lost := (ownHosts{}), ""; ctx.Err() == nil; bus.SleepToBeat(ctx, 5*time.Second) {
 		hosts := s.hosts()
@@ -29,12 +30,13 @@ func (s *Seat) WatchAddress(ctx context.Context, report func(text string)) {
 			continue
 		}
 		if lost = now; lost == "" {
-			report("")
+			report(trouble.Trouble{Kind: trouble.VoterAddress})
 			continue
 		}
 		const hint = "Give the machine that address again, and make it a fixed one. If a host name leads to the new address, restart the node instead"
 		s.Roster.Log.Warn("this machine no longer has the address of its voter", "address", lost, "hint", hint)
-		report(fmt.Sprintf("the machine no longer has the address %s, so nobody can connect to this voter. %s", lost, hint))
+		text := fmt.Sprintf("the machine no longer has the address %s, so nobody can connect to this voter", lost)
+		report(trouble.Trouble{Kind: trouble.VoterAddress, Text: text, Advice: hint})
 	}
 }
 

@@ -16,7 +16,7 @@ import (
 
 	"github.com/regent/regent/manager/local/samehost"
 	"github.com/regent/regent/policy/config"
-	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
 const suffix = ".compose"
@@ -39,7 +39,7 @@ func NewApp(name, file, volumeDir string, env []string) App {
 type Keeper struct {
 	App    config.App
 	Log    *slog.Logger
-	Remark func(kind status.RemarkKind, text string) // an empty text withdraws the remark
+	Remark func(trouble.Trouble) // an empty text withdraws the remark
 }
 
 // StandIn has the settings of the process that stands in for one instance of a project. The node sends them to that process,

@@ -17,6 +17,7 @@ import (
 	"github.com/regent/regent/internal/host/disk"
 	"github.com/regent/regent/manager/internal/resource/systemd"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // createMax limits the replacement of containers on a standby.
@@ -119,15 +120,16 @@ func (k *keeping) holdBackIfUnsure(why error) {
 	if k.unsure && why != nil && len(looseContainers()) > 0 {
 		text = "its containers may run without regent, and " + why.Error()
 	}
-	k.Remark(status.RemarkStray, text)
-	k.Remark(status.RemarkAdopting, "") // it would keep the node from exiting
+	k.Remark(trouble.Trouble{Kind: trouble.Stray, Text: text})
+	k.Remark(trouble.Trouble{Kind: trouble.Adopting}) // it would keep the node from exiting
 }
 
 func (k *keeping) round(ctx context.Context) {
 	var err error
 	k.loose = looseContainers()
 	k.seen, err = k.look(ctx, k.seen)
-	if k.Remark(status.RemarkContainer, k.trouble(err)); err == nil {
+	k.Remark(trouble.Trouble{Kind: trouble.Container, Text: k.trouble(err)})
+	if err == nil {
 		k.unsure = k.seen.runsWithoutRegent()
 		err = k.take(ctx, k.Keeper, k.seen)
 	}
@@ -176,7 +178,7 @@ func (p App) take(ctx context.Context, k Keeper, s sight) error {
 				stopped = append(stopped, c.Name)
 			}
 		}
-		k.Remark(status.RemarkStopped, "the node has stopped containers that ran without regent: "+status.JoinFirst(stopped, 3, ", ")+harm)
+		k.Remark(trouble.Trouble{Kind: trouble.Stopped, Text: "the node has stopped containers that ran without regent: " + status.JoinFirst(stopped, 3, ", ") + harm})
 		if s, err = p.look(ctx, s); err == nil {
 			err = s.stopStrays(ctx, k)
 		}
@@ -197,7 +199,7 @@ func (s sight) stopStrays(ctx context.Context, k Keeper) (err error) {
 	if len(running) == 0 {
 		return err
 	}
-	k.Remark(status.RemarkAdopting, "its containers are stopping. They were started without regent")
+	k.Remark(trouble.Trouble{Kind: trouble.Adopting, Text: "its containers are stopping. They were started without regent"})
 	k.Log.Warn("containers of the project run without regent: the node stops them. If the app runs too, they are a second instance")
 	return cmp.Or(InStopOrder(running, func(c Container) error {
 		grace := k.App.Stop.Timeout
@@ -206,7 +208,7 @@ func (s sight) stopStrays(ctx context.Context, k Keeper) (err error) {
 		}
 		err := s.daemon.Stop(ctx, c, grace)
 		if s.daemon.WasKilled(ctx, c) {
-			k.Remark(status.RemarkKilled, status.KilledText(fmt.Errorf("the container %s has not stopped within %v", c.Name, grace)))
+			k.Remark(trouble.KilledInStop(fmt.Errorf("the container %s has not stopped within %v", c.Name, grace)))
 		}
 		return err
 	}), err)

@@ -23,7 +23,7 @@ import (
 	"github.com/regent/regent/manager/internal/resource/systemd"
 	"github.com/regent/regent/manager/local/samehost"
 	"github.com/regent/regent/policy/resource/project"
-	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // instance is one instance of a project.
@@ -41,7 +41,7 @@ type instance struct {
 func (in StandIn) Run(env []string, started func(pid int, failure string), ended func(why string)) {
 	ctx := systemd.BecomeStandIn()
 	r := &instance{App: NewApp(in.Unit, in.Compose, in.VolumeDir, env)}
-	if err := r.create(ctx, Keeper{App: in.App, Log: slog.Default(), Remark: func(status.RemarkKind, string) {}}); err != nil {
+	if err := r.create(ctx, Keeper{App: in.App, Log: slog.Default(), Remark: func(trouble.Trouble) {}}); err != nil {
 		started(0, err.Error())
 		os.Exit(1)
 	}

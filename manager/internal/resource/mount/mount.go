@@ -18,15 +18,15 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy/config"
-	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // Disks are the disks of one app on one node.
 type Disks struct {
 	App        config.App
-	GroupsFile string                                    // its directory identifies the node, and its name the node's run
-	Deadline   func() time.Duration                      // when the node's lease ends, on the clock of samehost.Boottime
-	Remark     func(_ status.RemarkKind, trouble string) // an empty text ends the trouble
+	GroupsFile string                // its directory identifies the node, and its name the node's run
+	Deadline   func() time.Duration  // when the node's lease ends, on the clock of samehost.Boottime
+	Remark     func(trouble.Trouble) // an empty text ends the trouble
 	Log        *slog.Logger
 }
 

@@ -19,7 +19,7 @@ import (
 	"github.com/regent/regent/manager/internal/app/run"
 	"github.com/regent/regent/manager/local/samehost"
 	"github.com/regent/regent/policy/config"
-	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 	"github.com/regent/regent/policy/trouble/fault"
 )
 
@@ -146,9 +146,9 @@ func (d Disks) awaitMount(ctx context.Context, c *child) error {
 		}
 	})
 	if !async.ReceiveWithin(context.Background(), done, answerMax+time.Second) {
-		d.Remark(status.RemarkMounting, "the mount of its disk is slow or hangs. Check the connection to the disk, and run: dmesg")
+		d.Remark(trouble.Trouble{Kind: trouble.Mounting, Text: "the mount of its disk is slow or hangs", Advice: "Check the connection to the disk, and run: dmesg"})
 		<-done
-		d.Remark(status.RemarkMounting, "")
+		d.Remark(trouble.Trouble{Kind: trouble.Mounting})
 	}
 	if failure != "" {
 		return errors.New(failure)
@@ -174,7 +174,7 @@ func (d Disks) start() (c *child, _ error) {
 
 // supervise passes the deadline on until the helper ends. An app must not outlive its helper.
 func (d Disks) supervise(i *run.Instance, c *child, unmount <-chan struct{}) {
-	defer d.Remark(status.RemarkDiskFull, "")
+	defer d.Remark(trouble.Trouble{Kind: trouble.DiskFull})
 	var sent time.Duration
 	next, ending, ticks := order{Mounts: d.App.Mounts}, i.Ending().Done(), time.Tick(tick)
 	for expired := c.expired; ; {
@@ -193,7 +193,7 @@ func (d Disks) supervise(i *run.Instance, c *child, unmount <-chan struct{}) {
 		case why := <-c.broken:
 			i.KillSlowStart(errors.New(why)) // the lease still holds, so the other disks are saved
 		case text := <-c.filled:
-			d.Remark(status.RemarkDiskFull, text)
+			d.Remark(trouble.Trouble{Kind: trouble.DiskFull, Text: text})
 		case <-expired:
 			expired = nil
 			i.Kill(errors.New("the lease of its disks has ended"))

@@ -18,7 +18,7 @@ import (
 	"github.com/regent/regent/manager/internal/resource/systemd"
 	"github.com/regent/regent/manager/local/samehost"
 	"github.com/regent/regent/policy/resource/service"
-	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // Keep keeps the unit stopped unless it runs as an app, until ctx ends. It returns after its first round.
@@ -36,7 +36,8 @@ func (k Keeper) Keep(ctx context.Context) {
 			return
 		}
 		if now, err := MountWarning(ctx, k.Unit, systemd.WorkMax); err == nil {
-			if k.Remark(status.RemarkMount, now); now != mounts && now != "" {
+			k.Remark(trouble.Trouble{Kind: trouble.Mount, Text: now})
+			if now != mounts && now != "" {
 				k.Log.Warn(now)
 			}
 			mounts = now
@@ -117,8 +118,8 @@ func (k Keeper) keepOnce(ctx context.Context) error {
 			return k.adopt(ctx)
 		}
 	}
-	k.Remark(status.RemarkStray, "")
-	k.Remark(status.RemarkAdopting, "")
+	k.Remark(trouble.Trouble{Kind: trouble.Stray})
+	k.Remark(trouble.Trouble{Kind: trouble.Adopting})
 	// The app runs or stops. Without the drop-in, systemd could restart the unit after a kill.
 	_ = withService(ctx, k.Unit, systemd.WorkMax, func(s conn) error { _, err := s.installGate(k.Schedule.IsSet()); return err })
 	return nil
@@ -157,8 +158,8 @@ func (k Keeper) adopt(ctx context.Context) (err error) {
 		err = k.checkEarlierWork(ctx)
 	}
 	if err == nil {
-		k.Remark(status.RemarkStray, "")
-		k.Remark(status.RemarkAdopting, "")
+		k.Remark(trouble.Trouble{Kind: trouble.Stray})
+		k.Remark(trouble.Trouble{Kind: trouble.Adopting})
 	}
 	if refusal == nil && !before.Gated {
 		refusal = errNoGate(k.Unit)
@@ -181,7 +182,7 @@ func (k Keeper) stopEarlierCopy(ctx context.Context, st service.State) {
 		waiting = fmt.Sprintf("%s is stopping, for up to %v (stop.timeout)", k.Unit, k.Stop.Timeout)
 	}
 	k.Log.Info("the node waits for a unit that ran before it became an app: " + waiting)
-	k.Remark(status.RemarkAdopting, waiting+". It ran before it became an app")
+	k.Remark(trouble.Trouble{Kind: trouble.Adopting, Text: waiting + ". It ran before it became an app"})
 	err := stopInOwnTime(limited, k.Unit, st)
 	if errors.Is(err, systemd.ErrSilent) && limited.Err() != nil {
 		err = fmt.Errorf("not stopped within the stop timeout (%v)", k.Stop.Timeout)
@@ -192,6 +193,6 @@ func (k Keeper) stopEarlierCopy(ctx context.Context, st service.State) {
 		k.Log.Warn("the unit was already running: the node has stopped it. From now on it runs only as the app")
 	default:
 		k.Log.Warn("the unit was already running, and had to be killed. From now on it runs only as the app", "cause", err)
-		k.Remark(status.RemarkKilled, status.KilledText(err))
+		k.Remark(trouble.KilledInStop(err))
 	}
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/regent/regent/manager/internal/resource/systemd"
 	"github.com/regent/regent/manager/local/samehost"
 	"github.com/regent/regent/policy/resource/service"
-	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
 const (
@@ -120,8 +120,8 @@ func (k Keeper) checkEarlierWork(ctx context.Context) error {
 		return os.RemoveAll(earlierWork.Of(k.Unit))
 	}
 	err = cmp.Or(err, st.FailedStop(k.Unit))
-	k.Remark(status.RemarkStray, "its unit was already running, and "+err.Error())
-	k.Remark(status.RemarkAdopting, "") // it would keep the node from exiting
+	k.Remark(trouble.Trouble{Kind: trouble.Stray, Text: "its unit was already running, and " + err.Error()})
+	k.Remark(trouble.Trouble{Kind: trouble.Adopting}) // it would keep the node from exiting
 	return err
 }
 

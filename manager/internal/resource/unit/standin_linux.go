@@ -16,7 +16,7 @@ import (
 	"github.com/regent/regent/manager/internal/resource/systemd"
 	"github.com/regent/regent/manager/local/samehost"
 	"github.com/regent/regent/policy/resource/service"
-	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // Run makes this process the stand-in of the unit, and never returns. It calls started() with the unit's main process, or
@@ -29,7 +29,7 @@ func (in StandIn) Run(env []string, started func(pid int, failure string), ended
 	if kind != service.Oneshot {
 		go systemd.Tether(samehost.Unit(name).Processes)
 	}
-	k := Keeper{App: in.App, Log: slog.Default(), Remark: func(status.RemarkKind, string) {}}
+	k := Keeper{App: in.App, Log: slog.Default(), Remark: func(trouble.Trouble) {}}
 	lock, err := openGate(ctx, k, env)
 	if err != nil {
 		endJournal()

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/regent/regent/manager/internal/resource/systemd"
-	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // remarkTimer warns if a systemd timer is meant to start the unit, but its app is no job. It gets the last warning, and returns the present one.
@@ -23,7 +23,8 @@ func (k Keeper) remarkTimer(ctx context.Context, last string) (warning string) {
 		warning = fmt.Sprintf("%s triggers %s, but the app has no schedule, so regent starts the unit at once, and again when it ends. "+
 			"Add the key schedule to the app. If the unit should run all the time, mask or remove the timer", timer, k.Unit)
 	}
-	if k.Remark(status.RemarkTimer, warning); warning != last && warning != "" {
+	k.Remark(trouble.Trouble{Kind: trouble.Timer, Text: warning})
+	if warning != last && warning != "" {
 		k.Log.Warn(warning)
 	}
 	return warning

@@ -9,7 +9,7 @@ import (
 
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/resource/service"
-	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // Keeper takes the unit of an app from systemd.
@@ -17,7 +17,7 @@ type Keeper struct {
 	config.App
 
 	Log    *slog.Logger
-	Remark func(kind status.RemarkKind, text string) // an empty text withdraws the remark
+	Remark func(trouble.Trouble) // an empty text withdraws the remark
 }
 
 // StandIn has the settings of the process that stands in for one instance of a unit. The node sends them to that process,

@@ -107,6 +107,8 @@ func TestOrdinaryFilesAreReadOrTheCauseIsNamed(t *testing.T) {
 		{"rules:\u00a0erlang\nlease: 5s", "error", "f:1:7: this is a no-break space"},
 		{"{\n  // why\n  \"lease\": \"5s\"\n}", "error", "f:2:3: // begins no comment"},
 		{"```yaml\nlease: 5s", "error", "begins with '`'"},
+		{"lease: “5s”", "error", "f:1:8: the curly quote “ counts as a letter"},
+		{app("env: {A: ‘b’}"), "warning", "the curly quote ‘ counts as a letter"},
 		{"lease: 1d", "error", "a day is 24h"},
 	} {
 		if kind, text := outcome(tt.src); kind != tt.kind || !strings.Contains(text, tt.want) {

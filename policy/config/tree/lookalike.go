@@ -1,6 +1,6 @@
 package tree
 
-// This file finds text that people take for a space or a comment, and YAML does not.
+// This file finds text that people take for a space, a quote or a comment, and YAML does not.
 
 import (
 	"encoding/json"
@@ -9,6 +9,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"go.yaml.in/yaml/v4"
 )
 
 var (
@@ -87,4 +89,14 @@ func blameLookalike(file string, src []byte) *Error {
 		}
 	}
 	return nil
+}
+
+// warnOfCurlyQuote names the first scalar that a word processor has quoted.
+func (s *yamlSource) warnOfCurlyQuote(n *yaml.Node) {
+	r, _ := utf8.DecodeRuneInString(n.Value)
+	if s.hasCurlyQuote || !isPlain(n) || !strings.ContainsRune("“”„‘’‚", r) {
+		return
+	}
+	s.hasCurlyQuote = true
+	s.warnings = append(s.warnings, Error{s.at(n), fmt.Sprintf(`the curly quote %c counts as a letter; type a straight one: " or '`, r)})
 }

@@ -19,7 +19,7 @@ func ParseYAML(file string, src []byte) (Value, *Error) {
 }
 
 // ReadYAML reads a file with one document, as YAML 1.2 with the core schema and merge keys. An empty
-// file is an empty mapping. The warnings are about text that only looks like a space or a comment.
+// file is an empty mapping. The warnings are about text that only looks like a space, a quote or a comment.
 func ReadYAML(file string, src []byte) (v Value, warnings []Error, err *Error) {
 	if v, warnings, err = readYAML(file, src); err != nil {
 		if cause := blameLookalike(file, src); cause != nil {
@@ -98,6 +98,7 @@ func (r *yamlReader) value(n *yaml.Node, depth int) (v Value) {
 	case yaml.MappingNode:
 		v = Value{Kind: Map, Pairs: r.pairs(n, depth+1)}
 	default:
+		r.source.warnOfCurlyQuote(n)
 		v = Value{Kind: String, Text: r.source.scalarText(n)}
 		if isPlain(n) || n.Style&yaml.TaggedStyle != 0 && n.Tag != "!!str" {
 			v = resolve(at, v.Text)

@@ -39,6 +39,8 @@ type yamlSource struct {
 	masked     bool
 	reread     int
 	warnings   []Error
+
+	hasCurlyQuote bool
 }
 
 func newYAMLSource(file string, src []byte) *yamlSource {

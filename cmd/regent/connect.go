@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -122,9 +121,6 @@ type client struct {
 	apiPrefix     string                 // JetStream prefix; "" means the usual one
 	local         []node.Name            // nodes of the cluster on this machine
 	orders        *remote.Command
-
-	firstStatus atomic.Pointer[status.Document] // SHIM: only for remarks.go
-	warned      sync.Map                        // SHIM: only for remarks.go
 
 	onRefused     atomic.Pointer[context.CancelCauseFunc]
 	onEachRefusal atomic.Pointer[func(err error, since time.Time)] // is called at once; onRefused only after refusalGrace

@@ -321,7 +321,7 @@ func (c *client) startAsPlanned(ctx context.Context, doc *status.Document, s rol
 	if err != nil {
 		return "", withApp(s.App, err)
 	}
-	return strings.TrimSuffix(outcome.Results[0].Text(), "\n"), nil
+	return strings.TrimSuffix(outcome.Text, "\n"), nil
 }
 
 func withApp(app policy.App, err error) error {

@@ -35,9 +35,7 @@ func (s *story) onScreen(a explain.Action) (p remote.Preview, text string) {
 			return err
 		}
 		outcome, err := order.Do(ctx)
-		for _, r := range outcome.Results {
-			text += r.Text()
-		}
+		text = outcome.Text
 		return err
 	})
 	if (err != nil) != (p.Refusal != "") {

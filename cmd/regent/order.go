@@ -57,9 +57,9 @@ func (f *orderFlags) prepare(then func(context.Context, *client, *remote.Order) 
 // carryOut prints each result as soon as it is known.
 func carryOut(ctx context.Context, c *client, o *remote.Order) error {
 	var printErr error
-	_, err := o.Do(ctx, func(r remote.Result) {
+	_, err := o.Do(ctx, func(text string) {
 		if printErr == nil {
-			printErr = printf(c.command, "%s", r.Text())
+			printErr = printf(c.command, "%s", text)
 		}
 	})
 	return cmp.Or(err, printErr)

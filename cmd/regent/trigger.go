@@ -47,14 +47,13 @@ func followRun(ctx context.Context, c *client, o *remote.Order) error {
 	if err != nil {
 		return err
 	}
-	started := outcome.Results[0].(remote.Triggered)
-	return (&runFollower{logReader: logReader{client: c, app: started.Job}, started: started}).follow(ctx)
+	return (&runFollower{logReader: logReader{client: c, app: o.Before.FindApp(o.App)}, started: outcome.Run}).follow(ctx)
 }
 
 // runFollower prints the output of one run.
 type runFollower struct {
 	logReader
-	started      remote.Triggered
+	started      job.Run
 	begun, ended bool // the log has had these marks
 }
 
@@ -63,15 +62,15 @@ const lastLinesMax = 3 * time.Second
 
 func (f *runFollower) follow(ctx context.Context) error {
 	defer waitsForUser(ctx)() // a long run is no slow command, and notices would mix with its output
-	f.query.Since = f.started.Run.Began.UTC()
-	log := &nodeLog{name: f.started.Run.Node}
+	f.query.Since = f.started.Began.UTC()
+	log := &nodeLog{name: f.started.Node}
 	var result job.Result
 	var known time.Time
 	for {
 		f.print(ctx, log)
 		if result.Outcome == "" {
 			var err error
-			if result, err = f.orders.RunResult(ctx, f.started, f.ended); err != nil {
+			if result, err = f.orders.RunResult(ctx, f.app.Name, f.started, f.ended); err != nil {
 				return err
 			}
 			known = time.Now()

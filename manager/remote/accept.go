@@ -38,27 +38,16 @@ func (accept) do(ctx context.Context, o *Order) error {
 	if err := o.c.Ask(ctx, o.Node, o.request(), nil); err != nil {
 		return err
 	}
-	o.reach(Accepted{Was: o.app(), Node: o.Node})
+	a := o.app()
+	if a.ShouldRun() {
+		o.say("The data of %s is accepted, and %s starts there. To follow it, run: regent why %[2]s\n", o.Node, a.Name)
+	} else {
+		o.say("The data of %s is accepted. To start the app there, run: regent start %s\n", o.Node, a.Name)
+	}
+	if slices.ContainsFunc(a.Candidates, func(c status.Candidate) bool { return c.Node != o.Node && c.Standing == status.StandingFailed }) {
+		o.say("Other nodes have refused the app. When it runs, and they have the same data, run: regent reset %s\n", a.Name)
+	}
 	return nil
-}
-
-// Accepted is the result of an accept.
-type Accepted struct {
-	Was  *status.App
-	Node node.Name
-}
-
-// Text names the next commands.
-func (r Accepted) Text() string {
-	a, on := r.Was, r.Node
-	text := fmt.Sprintf("The data of %s is accepted, and %s starts there. To follow it, run: regent why %[2]s\n", on, a.Name)
-	if !a.ShouldRun() {
-		text = fmt.Sprintf("The data of %s is accepted. To start the app there, run: regent start %s\n", on, a.Name)
-	}
-	if slices.ContainsFunc(a.Candidates, func(c status.Candidate) bool { return c.Node != on && c.Standing == status.StandingFailed }) {
-		text += fmt.Sprintf("Other nodes have refused the app. When it runs, and they have the same data, run: regent reset %s\n", a.Name)
-	}
-	return text
 }
 
 // LossText is the preview of an accept.

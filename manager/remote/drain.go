@@ -50,7 +50,7 @@ func (drain) do(ctx context.Context, o *Order) error {
 	err := o.c.askAny(ctx, o.Before, o.request())
 	if errors.Is(err, machine.RefuseLosesData) { // the other apps have moved
 		if after, _ := o.c.AwaitStatus(ctx); after != nil {
-			o.reach(Drained{Node: o.Node, Before: o.Before, After: after, Partly: true})
+			o.say("%s%s", movesText(o.Before, after, o.Node), quorumWarning(after, o.Node))
 		}
 	}
 	return err
@@ -59,7 +59,7 @@ func (drain) do(ctx context.Context, o *Order) error {
 func (drain) await(ctx context.Context, o *Order) error {
 	after := o.c.statusAfter(ctx, o.Before)
 	unfollowed := o.c.awaitClientsOfDrain(ctx, o.Before, after, o.Node)
-	o.reach(Drained{Node: o.Node, Before: o.Before, After: after})
+	o.say("%s", drainedText(o.Before, after, o.Node))
 	return unfollowed
 }
 
@@ -94,19 +94,8 @@ func staysWithData(doc *status.Document, n node.Name) *status.App {
 	return nil
 }
 
-// Drained is the result of a drain.
-type Drained struct {
-	Node          node.Name
-	Before, After *status.Document // After is nil if no node has answered
-	Partly        bool             // an app has stayed with its data
-}
-
-// Text says where the apps have gone, and whether the node may stop now.
-func (d Drained) Text() string {
-	before, after, n := d.Before, d.After, d.Node
-	if d.Partly {
-		return movesText(before, after, n) + quorumWarning(after, n)
-	}
+// drainedText says where the apps have gone, and whether node n may stop now. The status after the drain may be nil.
+func drainedText(before, after *status.Document, n node.Name) string {
 	var text strings.Builder
 	text.WriteString(movesText(before, after, n))
 	state := "it runs no app"
@@ -136,7 +125,7 @@ func movesText(before, after *status.Document, n node.Name) string {
 		case now.Node == "":
 			fmt.Fprintf(&text, "%s has left %s, and runs nowhere. See: regent why %[1]s\n", was.Name, n)
 		default:
-			fmt.Fprintf(&text, "%s has moved to %s%s\n", was.Name, now.Node, lagText(lagOf(&was, now.Node)))
+			fmt.Fprintf(&text, "%s has moved to %s%s\n", was.Name, now.Node, lagText(&was, now.Node))
 		}
 	}
 	return text.String()
@@ -176,8 +165,11 @@ func (undrain) do(ctx context.Context, o *Order) error {
 	if err := o.c.askAny(ctx, o.Before, o.request()); err != nil {
 		return err
 	}
-	was := o.Before.FindNode(o.Node)
-	o.reach(Undrained{Node: o.Node, NoChange: was.Name != "" && !was.Drained})
+	if was := o.Before.FindNode(o.Node); was.Name != "" && !was.Drained {
+		o.say("%s was not drained: no change\n", o.Node)
+	} else {
+		o.say("%s may run apps again. Apps that prefer this node move back, unless a pause, failback or a takeover holds them. To watch them, run: regent status --watch\n", o.Node)
+	}
 	return nil
 }
 
@@ -200,7 +192,7 @@ func (undrain) await(ctx context.Context, o *Order) error {
 		case err != nil || i < 0:
 			return err
 		case report.Quorum && report.Voters[i].Complete:
-			o.reach(FullVoter{Node: n})
+			o.say("%s is a full voter: it is up, and its replica is complete\n", n)
 			return nil
 		case report.Voters[i].Up:
 			seen = time.Now()
@@ -208,26 +200,4 @@ func (undrain) await(ctx context.Context, o *Order) error {
 			return failure("undrain", "%s is not drained, but it is down", n).withHint("stop no other voter now. Start that node, and run this command again")
 		}
 	}
-}
-
-// Undrained is the first result of an undrain.
-type Undrained struct {
-	Node     node.Name
-	NoChange bool // the node was not drained
-}
-
-// Text says what happens next.
-func (u Undrained) Text() string {
-	if u.NoChange {
-		return fmt.Sprintf("%s was not drained: no change\n", u.Node)
-	}
-	return fmt.Sprintf("%s may run apps again. Apps that prefer this node move back, unless a pause, failback or a takeover holds them. To watch them, run: regent status --watch\n", u.Node)
-}
-
-// FullVoter is the second result of the undrain of a voter.
-type FullVoter struct{ Node node.Name }
-
-// Text says that the voter counts again.
-func (v FullVoter) Text() string {
-	return fmt.Sprintf("%s is a full voter: it is up, and its replica is complete\n", v.Node)
 }

@@ -9,7 +9,7 @@ import (
 
 func TestDrainOfASilentNodePromisesNothingAboutLocalApps(t *testing.T) {
 	doc := &status.Document{Nodes: []status.Node{{Name: "n3@h", State: status.NodeDown}}, Apps: []status.App{{Name: "agent"}}}
-	if text := (Drained{Node: "n3@h", Before: doc, After: doc}).Text(); !strings.Contains(text, "its local apps run until it is back") {
+	if text := drainedText(doc, doc, "n3@h"); !strings.Contains(text, "its local apps run until it is back") {
 		t.Error(text)
 	}
 }

@@ -62,7 +62,7 @@ func (forget) do(ctx context.Context, o *Order) error {
 		}
 		o.c.warn(fmt.Sprintf("the list of %s still has %s. %s, then run: regent apply FILE", apps[i].Name, o.Node, edit))
 	}
-	o.reach(Forgotten{Name: cmp.Or(string(o.Node), string(o.App))})
+	o.say("%s is forgotten\n", cmp.Or(string(o.Node), string(o.App)))
 	return nil
 }
 
@@ -73,9 +73,3 @@ func (c Client) forgetInStore(ctx context.Context, name policy.App) error {
 	}
 	return err
 }
-
-// Forgotten is the result of a forget.
-type Forgotten struct{ Name string }
-
-// Text names the node or the singleton.
-func (f Forgotten) Text() string { return f.Name + " is forgotten\n" }

@@ -7,10 +7,8 @@ import (
 	"slices"
 
 	"github.com/regent/regent/bus/service"
-	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/explain"
-	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -43,21 +41,9 @@ func (onOneNode) do(ctx context.Context, o *Order) error {
 	if err := o.c.Ask(ctx, o.On, o.request(), nil); err != nil {
 		return err
 	}
-	o.reach(DoneOn{Verb: o.Verb, App: o.App, Node: o.On})
-	return nil
-}
-
-// DoneOn is the result of a start, stop, restart or reset on one node.
-type DoneOn struct {
-	Verb string
-	App  policy.App
-	Node node.Name
-}
-
-// Text names the node.
-func (d DoneOn) Text() string {
 	done := map[string]string{service.VerbStart: "started at", service.VerbStop: "stopped at", service.VerbRestart: "restarted on", service.VerbReset: "reset at"}
-	return fmt.Sprintf("%s %s %s\n", d.App, done[d.Verb], d.Node)
+	o.say("%s %s %s\n", o.App, done[o.Verb], o.On)
+	return nil
 }
 
 // permit permits or forbids Action.Node to run an app. That node does all the checks.
@@ -79,26 +65,13 @@ func (permit) do(ctx context.Context, o *Order) error {
 	if err != nil {
 		return err
 	}
-	o.reach(Permission{App: o.App, Node: o.Node, Permitted: o.Permitted, Kept: o.Persist})
-	return nil
-}
-
-// Permission is the result of a permit.
-type Permission struct {
-	App       policy.App
-	Node      node.Name
-	Permitted bool
-	Kept      bool // also when the node restarts
-}
-
-// Text says what the node may do now.
-func (p Permission) Text() string {
 	text := "%s not permitted at %s\n"
-	if p.Permitted {
+	if o.Permitted {
 		text = "%s permitted at %s\n"
 	}
-	if p.Kept {
+	if o.Persist {
 		text = "kept: " + text
 	}
-	return fmt.Sprintf(text, p.App, p.Node)
+	o.say(text, o.App, o.Node)
+	return nil
 }

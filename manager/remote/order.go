@@ -2,10 +2,12 @@ package remote
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/policy/explain"
+	"github.com/regent/regent/policy/job"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -84,19 +86,15 @@ type Order struct {
 
 	c         *Command
 	previewed int // so many of the command's warnings were in the preview
-	results   []Result
-	reached   func(Result)
-}
-
-// Result is one thing that an order has achieved. Each verb has its own types.
-type Result interface {
-	Text() string // whole lines
+	outcome   Outcome
+	show      func(text string)
 }
 
 // Outcome is what an order has achieved, also if it has failed after that.
 type Outcome struct {
-	Results  []Result
+	Text     string   // whole lines
 	Warnings []string // without those of a confirmed preview
+	Run      job.Run  // the run that a trigger has begun
 }
 
 // app returns the app as it was before the order, or nil.
@@ -104,10 +102,12 @@ func (o *Order) app() *status.App { return o.Before.FindApp(o.App) }
 
 func (o *Order) request() service.Request { return verbOf(o.Action).request(o.Action) }
 
-func (o *Order) reach(r Result) {
-	o.results = append(o.results, r)
-	if o.reached != nil {
-		o.reached(r)
+// say tells the person of one thing that the order has achieved, in whole lines.
+func (o *Order) say(format string, args ...any) {
+	text := fmt.Sprintf(format, args...)
+	o.outcome.Text += text
+	if o.show != nil {
+		o.show(text)
 	}
 }
 
@@ -136,9 +136,9 @@ func (c *Command) prepare(ctx context.Context, doc *status.Document, a explain.A
 	return o, nil
 }
 
-// Do carries the order out, and waits until it is done. reached() gets each result as soon as it is known; it may be nil.
-func (o *Order) Do(ctx context.Context, reached func(Result)) (Outcome, error) {
-	o.reached = reached
+// Do carries the order out, and waits until it is done. show() gets each part of the text as soon as it is known; it may be nil.
+func (o *Order) Do(ctx context.Context, show func(text string)) (Outcome, error) {
+	o.show = show
 	v := verbOf(o.Action)
 	err := v.do(ctx, o)
 	if err == nil {
@@ -146,5 +146,6 @@ func (o *Order) Do(ctx context.Context, reached func(Result)) (Outcome, error) {
 	}
 	o.c.mu.Lock()
 	defer o.c.mu.Unlock()
-	return Outcome{Results: o.results, Warnings: slices.Clone(o.c.warnings[o.previewed:])}, err
+	o.outcome.Warnings = slices.Clone(o.c.warnings[o.previewed:])
+	return o.outcome, err
 }

@@ -2,7 +2,6 @@ package remote
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
@@ -24,22 +23,12 @@ func (pause) do(ctx context.Context, o *Order) error {
 		return err
 	}
 	after := o.c.statusAfter(ctx, o.Before)
-	o.reach(Paused{For: o.request().Duration(), Pause: findPause(after, o.App)})
-	return nil
-}
-
-// Paused is the result of a pause.
-type Paused struct {
-	For   time.Duration
-	Pause *status.Pause // nil if no node has answered after the pause
-}
-
-// Text says how long the pause lasts.
-func (p Paused) Text() string {
-	if p.Pause == nil {
-		return fmt.Sprintf("paused for %v\n", p.For)
+	if p := findPause(after, o.App); p != nil {
+		o.say("%s\n", explain.PauseSentence(*p, time.Local))
+	} else {
+		o.say("paused for %v\n", o.request().Duration())
 	}
-	return explain.PauseSentence(*p.Pause, time.Local) + "\n"
+	return nil
 }
 
 // resume ends a pause.
@@ -53,30 +42,17 @@ func (resume) do(ctx context.Context, o *Order) error {
 	if err := o.c.askAny(ctx, o.Before, o.request()); err != nil {
 		return err
 	}
-	result := Resumed{Ended: findPause(o.Before, o.App)}
+	if ended := findPause(o.Before, o.App); ended != nil {
+		o.say("resumed. %s\n", status.OneLine(status.HeldBack(ended.HeldBack)))
+	} else {
+		o.say("there was no such pause: no change\n")
+	}
 	if after := o.c.statusAfter(ctx, o.Before); after != nil {
-		result.Left = after.Pauses
+		for _, p := range after.Pauses {
+			o.say("still %s\n", explain.PauseSentence(p, time.Local))
+		}
 	}
-	o.reach(result)
 	return nil
-}
-
-// Resumed is the result of a resume.
-type Resumed struct {
-	Ended *status.Pause // nil: there was no such pause
-	Left  []status.Pause
-}
-
-// Text lists the moves that had to wait, and the other pauses.
-func (r Resumed) Text() string {
-	text := "there was no such pause: no change\n"
-	if r.Ended != nil {
-		text = fmt.Sprintf("resumed. %s\n", status.OneLine(status.HeldBack(r.Ended.HeldBack)))
-	}
-	for _, p := range r.Left {
-		text += "still " + explain.PauseSentence(p, time.Local) + "\n"
-	}
-	return text
 }
 
 // findPause returns the pause of an app, or that of the whole cluster if app is empty. It returns nil if

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/internal/async"
@@ -52,13 +51,21 @@ func (reset) do(ctx context.Context, o *Order) error {
 		if e, failed := errors.AsType[*Error](err); failed {
 			failures = append(failures, e)
 		} else {
-			o.reach(DoneOn{Verb: o.Verb, App: o.App, Node: nodes[i]})
+			o.say("%s reset at %s\n", o.App, nodes[i])
 		}
 	}
 	if failures != nil {
 		return failures
 	}
-	o.reach(Reset{Was: o.app(), AcceptedSettings: o.AcceptSettings})
+	a := o.app()
+	for _, s := range a.Settings {
+		if o.AcceptSettings && s.State != status.SettingsAccepted {
+			o.say("accepted as deliberate: %s\n", explain.SettingsText(a, s))
+		}
+	}
+	if a.State == status.AppStopped {
+		o.say("%s is stopped. To start it, run: regent start %[1]s\n", a.Name)
+	}
 	return nil
 }
 
@@ -69,24 +76,4 @@ func nodesToReset(doc *status.Document, a *status.App) []node.Name {
 	return doc.NodesWhere(func(n status.Node) bool {
 		return n.State == status.NodeUp && (slices.Contains(listed, n.Name) || a.Local() && !n.Hidden)
 	})
-}
-
-// Reset is the last result of a reset that has succeeded on all nodes.
-type Reset struct {
-	Was              *status.App
-	AcceptedSettings bool
-}
-
-// Text names the differences that are now accepted, and says if the app stays stopped. It may be empty.
-func (r Reset) Text() string {
-	var text strings.Builder
-	for _, s := range r.Was.Settings {
-		if r.AcceptedSettings && s.State != status.SettingsAccepted {
-			text.WriteString("accepted as deliberate: " + explain.SettingsText(r.Was, s) + "\n")
-		}
-	}
-	if r.Was.State == status.AppStopped {
-		fmt.Fprintf(&text, "%s is stopped. To start it, run: regent start %[1]s\n", r.Was.Name)
-	}
-	return text.String()
 }

@@ -25,22 +25,15 @@ func (start) do(ctx context.Context, o *Order) error {
 		return err
 	}
 	after := o.c.statusAfter(ctx, o.Before)
-	o.reach(Started{App: o.App, Now: after.FindApp(o.App)})
+	o.say("%s", startedText(o.App, after.FindApp(o.App)))
 	return nil
 }
 
-// Started is the result of a start.
-type Started struct {
-	App policy.App
-	Now *status.App // nil if no node has answered after the start
-}
-
-// Text says where the app runs.
-func (s Started) Text() string {
-	a := s.Now
+// startedText says where an app runs. a is nil if no node has answered after the start.
+func startedText(app policy.App, a *status.App) string {
 	switch {
 	case a == nil:
-		return fmt.Sprintf("%s is started\n", s.App)
+		return fmt.Sprintf("%s is started\n", app)
 	case len(a.RunningOn) > 0:
 		return fmt.Sprintf("%s runs on %s\n", a.Name, status.Join(a.RunningOn, ", "))
 	case a.Node == "":
@@ -70,16 +63,8 @@ func (stop) do(ctx context.Context, o *Order) error {
 	if warning := explain.PreviewOf(o.Before, o.Action).Warning; warning != "" {
 		o.c.warn(warning)
 	}
-	o.reach(Stopped{App: o.App})
+	o.say("%s is stopped, and stays stopped when nodes restart. To start it, run: regent start %[1]s\n", o.App)
 	return nil
-}
-
-// Stopped is the result of a stop.
-type Stopped struct{ App policy.App }
-
-// Text says how to start the app again.
-func (s Stopped) Text() string {
-	return fmt.Sprintf("%s is stopped, and stays stopped when nodes restart. To start it, run: regent start %[1]s\n", s.App)
 }
 
 // restart restarts the instances of an app one after the other. If one fails, the rest keep running.
@@ -101,24 +86,18 @@ func (restart) do(ctx context.Context, o *Order) error {
 		if err := o.c.Ask(ctx, n, o.request(), nil); err != nil {
 			return err
 		}
-		o.reach(Restarted{Was: o.app(), Node: n})
+		o.say("%s", restartedText(o.app(), n))
 	}
 	return nil
 }
 
-// Restarted is the result of a restart on one node.
-type Restarted struct {
-	Was  *status.App
-	Node node.Name
-}
-
-// Text tells a restart from the end of a job's run.
-func (r Restarted) Text() string {
-	a, text := r.Was, "%s restarted on %s\n"
+// restartedText tells a restart on node n from the end of a job's run.
+func restartedText(a *status.App, n node.Name) string {
+	text := "%s restarted on %s\n"
 	if a.InRun() && a.Together == nil {
 		text = "the run of %s on %s has ended. The job stays scheduled\n"
 	} else if a.Job != nil && a.Together == nil {
 		text = "%s has no run under way on %s. To start one, run: regent trigger %[1]s\n"
 	}
-	return fmt.Sprintf(text, a.Name, r.Node)
+	return fmt.Sprintf(text, a.Name, n)
 }

@@ -9,7 +9,7 @@ import (
 
 func TestStartNamesOnlyStandbysInTheList(t *testing.T) {
 	app := status.App{Name: "web", Node: "n1@h", Nodes: [][]node.Name{{"n1@h"}, {"n2@h"}}, StartedOn: []node.Name{"n1@h", "n2@h", "n3@h"}}
-	if text := (Started{App: "web", Now: &app}).Text(); text != "web runs on n1@h; standbys: n2@h\n" {
+	if text := startedText("web", &app); text != "web runs on n1@h; standbys: n2@h\n" {
 		t.Error(text)
 	}
 }

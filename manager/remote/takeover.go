@@ -2,11 +2,8 @@ package remote
 
 import (
 	"context"
-	"fmt"
-	"time"
 
 	"github.com/regent/regent/bus/service"
-	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -64,38 +61,19 @@ func (t takeover) await(ctx context.Context, o *Order) error {
 	if err := o.c.awaitClients(ctx, o.Before, o.App, to); err != nil {
 		return err
 	}
-	o.reach(Moved{App: o.App, To: to, Lag: lagOf(o.app(), to)})
+	o.say("%s taken over by %s%s\n", o.App, to, lagText(o.app(), to))
 	return nil
 }
 
-// Moved is the result of a takeover.
-type Moved struct {
-	App policy.App
-	To  node.Name
-	Lag time.Duration // how far the data of that node was behind
-}
-
-// Text names the new owner.
-func (m Moved) Text() string {
-	return fmt.Sprintf("%s taken over by %s%s\n", m.App, m.To, lagText(m.Lag))
-}
-
-// lagOf returns how far the data of node n was behind when the app moved there. The app is as it was before the move, or nil.
-func lagOf(before *status.App, n node.Name) time.Duration {
+// lagText continues a sentence about a move to node n, if its data was behind. The app is as it was before the move, or nil.
+func lagText(before *status.App, n node.Name) string {
 	if before == nil {
-		return 0
-	}
-	c := before.Candidate(n)
-	if before.DataOn != "" && !c.Incomplete { // the move has copied the rest
-		return 0
-	}
-	return explain.Lag(c)
-}
-
-// lagText continues a sentence about a move.
-func lagText(lag time.Duration) string {
-	if lag <= 0 {
 		return ""
 	}
-	return ", whose data was " + trouble.Behind(lag)
+	c := before.Candidate(n)
+	moveHasCopiedRest := before.DataOn != "" && !c.Incomplete
+	if moveHasCopiedRest || explain.Lag(c) <= 0 {
+		return ""
+	}
+	return ", whose data was " + trouble.Behind(explain.Lag(c))
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/job"
 	"github.com/regent/regent/policy/status"
@@ -49,50 +50,38 @@ func (trigger) request(a explain.Action) service.Request {
 
 // do does not use Ask, because a trigger stops no app, and its errors must not speak of a restart.
 func (trigger) do(ctx context.Context, o *Order) error {
-	result := Triggered{Job: o.app()}
-	owner := result.Job.Node
+	owner := o.app().Node
 	defer o.c.waits(ctx, Wait{Node: owner, App: o.App})()
-	if err := o.c.Service.Do(ctx, owner, o.request(), &result.Run); err != nil {
+	if err := o.c.Service.Do(ctx, owner, o.request(), &o.outcome.Run); err != nil {
 		return RequestError(owner, "trigger", err)
 	}
-	o.reach(result)
+	o.say("%s triggered on %s. To see the result, run: regent why %[1]s\n", o.App, owner)
 	return nil
 }
 
-// Triggered is the result of a trigger: the run has begun.
-type Triggered struct {
-	Job *status.App
-	Run job.Run
-}
-
-// Text says how to see the result of the run.
-func (t Triggered) Text() string {
-	return fmt.Sprintf("%s triggered on %s. To see the result, run: regent why %[1]s\n", t.Job.Name, t.Job.Node)
-}
-
 // RunResult returns an empty result while the run has none, or the cluster does not tell. logEnded says that the job's log has the end of the run.
-func (c *Command) RunResult(ctx context.Context, t Triggered, logEnded bool) (job.Result, error) {
-	doc, a, err := c.AppStatus(ctx, t.Job.Name)
+func (c *Command) RunResult(ctx context.Context, name policy.App, run job.Run, logEnded bool) (job.Result, error) {
+	doc, a, err := c.AppStatus(ctx, name)
 	switch {
 	case doc == nil || doc.Node == "" && err != nil || !doc.Quorum.OK:
 		return job.Result{}, nil // the run may outlive the trouble
 	case err != nil: // the nodes don't know the job, so no result will come
-		removed := job.Result{Run: t.Run, Outcome: job.Interrupted, Reason: "the job was removed"}
-		return job.Result{}, failure("trigger", "%s: %s", t.Job.Name, status.OneLine(removed.String()))
+		removed := job.Result{Run: run, Outcome: job.Interrupted, Reason: "the job was removed"}
+		return job.Result{}, failure("trigger", "%s: %s", name, status.OneLine(removed.String()))
 	}
 	lost := failure("trigger", "the result of the run is unknown").withHint("run: regent why " + string(a.Name))
 	if a.Job == nil {
 		return job.Result{}, lost
 	}
-	if i := slices.IndexFunc(a.Job.Results, func(r job.Result) bool { return r.Run == t.Run }); i >= 0 {
+	if i := slices.IndexFunc(a.Job.Results, func(r job.Result) bool { return r.Run == run }); i >= 0 {
 		return a.Job.Results[i], nil
 	}
-	replaced := a.Job.Run != t.Run && slices.ContainsFunc(a.Job.Results, func(r job.Result) bool { return r.Began > t.Run.Began && logEnded })
+	replaced := a.Job.Run != run && slices.ContainsFunc(a.Job.Results, func(r job.Result) bool { return r.Began > run.Began && logEnded })
 	switch {
 	case replaced:
 		return job.Result{}, lost
 	case a.Node == "" && a.State != status.AppFailingOver: // only a next owner would store that
-		return job.Result{Run: t.Run, Outcome: job.Interrupted, Reason: fmt.Sprintf("%s has lost the job", t.Run.Node)}, nil
+		return job.Result{Run: run, Outcome: job.Interrupted, Reason: fmt.Sprintf("%s has lost the job", run.Node)}, nil
 	}
 	return job.Result{}, nil
 }

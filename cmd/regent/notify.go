@@ -143,7 +143,7 @@ func (f *notifyFlags) chooseReceiver(command []string) error {
 	case err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https":
 		return usage("--webhook", "expected a URL that begins with http:// or https://")
 	default:
-		f.Receiver = notify.WebhookWithFormat(f.webhook, f.format)
+		f.Receiver = notify.Webhook(f.webhook, f.format)
 	}
 	return nil
 }

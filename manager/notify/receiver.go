@@ -46,11 +46,8 @@ func pauseOf(h http.Header) retryAfter {
 	return retryAfter(min(pause, notice.PauseMax))
 }
 
-// Webhook posts each notice as JSON. Its errors leave the URL out, because that may contain a secret.
-func Webhook(address string) Receiver { return WebhookWithFormat(address, notice.JSON) }
-
-// WebhookWithFormat is like Webhook, for any format.
-func WebhookWithFormat(address string, format notice.Format) Receiver {
+// Webhook posts each notice. Its errors leave the URL out, because that may contain a secret.
+func Webhook(address string, format notice.Format) Receiver {
 	// A redirect would turn the POST into a GET, which succeeds without the event.
 	client := http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	return func(ctx context.Context, n notice.Notice) error {

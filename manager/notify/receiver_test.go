@@ -23,7 +23,7 @@ func TestRetryAfterInSecondsOrAsADate(t *testing.T) {
 			w.Header().Set("Retry-After", value)
 			w.WriteHeader(http.StatusTooManyRequests)
 		}))
-		err := Webhook(hook.URL)(t.Context(), notice.Notice{})
+		err := Webhook(hook.URL, notice.JSON)(t.Context(), notice.Notice{})
 		if got, _ := errors.AsType[retryAfter](err); err == nil || time.Duration(got) != want {
 			t.Errorf("%q: %v, want a pause of %v", value, err, want)
 		}

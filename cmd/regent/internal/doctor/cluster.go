@@ -20,9 +20,6 @@ import (
 	"github.com/regent/regent/policy/trouble"
 )
 
-// Server is ServerOf for the default prefix.
-func Server(nc *nats.Conn) Check { return ServerOf(nc, "") }
-
 // ServerOf checks whether the connection uses TLS, and the server's version if it holds the store behind apiPrefix.
 func ServerOf(nc *nats.Conn, apiPrefix string) Check {
 	const check = "NATS server"

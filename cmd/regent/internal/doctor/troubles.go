@@ -49,11 +49,6 @@ func Quorum(d *status.Document) Check {
 	return ok("quorum", "%s sees a quorum (servers: %d, %s)", d.Node, d.Quorum.Servers, d.Quorum.Mode)
 }
 
-// Waiting says what the node that made the status waits for. Cluster and Machine say that too.
-func Waiting(d *status.Document) []Check {
-	return checksOf(explain.Troubles(d).Of(trouble.NodeWaits, trouble.RecordsBehind))
-}
-
 func checksOf(troubles trouble.List) (checks []Check) {
 	for _, t := range troubles {
 		if c := checkOf(t); !t.Implied && !slices.Contains(checks, c) {

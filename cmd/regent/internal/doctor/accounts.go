@@ -101,7 +101,8 @@ func receivesFrom(ctx context.Context, to, from *nats.Conn, subjects []string) (
 	}
 	err := to.FlushWithContext(ctx)
 	for _, subject := range subjects {
-		err = cmp.Or(err, from.Publish(subject, nil))
+		publishErr := from.Publish(subject, nil) // also after an error: a message that arrives is the worse news
+		err = cmp.Or(err, publishErr)
 	}
 	select {
 	case <-heard:

@@ -79,9 +79,15 @@ func try(ctx context.Context, nc *nats.Conn, action, subject string) (err error)
 		// This message is harmless: it is an incomplete request, or a write to the wrong stream.
 		err = nc.PublishMsg(&nats.Msg{Subject: subject, Data: []byte("{}"), Header: nats.Header{nats.ExpectedStreamHdr: {"doctor"}}})
 	}
+	if err != nil {
+		return err
+	}
 	// A permission error arrives before the answer to the flush.
-	if err = cmp.Or(err, nc.FlushWithContext(ctx)); err == nil && nc.LastError() != before {
+	if err := nc.FlushWithContext(ctx); err != nil {
+		return err
+	}
+	if nc.LastError() != before {
 		return nc.LastError()
 	}
-	return err
+	return nil
 }

@@ -71,7 +71,10 @@ func (l *Login) Save(dir string, servers Access) (err error) {
 		}
 	}
 	files[FileURL] = []byte(servers.Server + "\n")
-	if err := cmp.Or(err, os.MkdirAll(dir, 0o700)); err != nil {
+	if err == nil {
+		err = os.MkdirAll(dir, 0o700)
+	}
+	if err != nil {
 		return fmt.Errorf("write credentials to %s: %w", dir, err)
 	}
 	for _, name := range loginFiles {

@@ -2,7 +2,6 @@
 package disk
 
 import (
-	"cmp"
 	"encoding/json"
 	"errors"
 	"io/fs"
@@ -23,7 +22,10 @@ func ReadJSON(path string, v any) (found bool, err error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
-	return true, cmp.Or(err, json.Unmarshal(text, v))
+	if err != nil {
+		return true, err
+	}
+	return true, json.Unmarshal(text, v)
 }
 
 // SyncDir makes the changes in a directory survive a power failure. It does nothing where directories have no sync.

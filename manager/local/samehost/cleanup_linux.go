@@ -83,7 +83,10 @@ func (f CleanupFile) Exists() bool {
 // Read decodes the JSON object on the file's first line into v.
 func (f CleanupFile) Read(v any) error {
 	content, err := os.ReadFile(string(f))
-	return cmp.Or(err, json.NewDecoder(bytes.NewReader(content)).Decode(v))
+	if err != nil {
+		return err
+	}
+	return json.NewDecoder(bytes.NewReader(content)).Decode(v)
 }
 
 // Failure returns why the app's last cleanup has failed, or nil.
@@ -360,5 +363,5 @@ func (g *Groups) EnableCleanups() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.header += cleanupsLine
-	return cmp.Or(os.MkdirAll(cleanupsDir(filepath.Dir(g.path)), 0o700), g.appendLocked(cleanupsLine))
+	return errors.Join(os.MkdirAll(cleanupsDir(filepath.Dir(g.path)), 0o700), g.appendLocked(cleanupsLine))
 }

@@ -1,7 +1,6 @@
 package samehost
 
 import (
-	"cmp"
 	"errors"
 	"os"
 	"runtime"
@@ -24,7 +23,7 @@ func ExamineDisk(dir string) checkup.Disk {
 	f, err := os.CreateTemp(dir, ".regent-doctor-*")
 	if err == nil {
 		_, err = f.Write(make([]byte, 32<<10))
-		err = cmp.Or(err, f.Close())
+		err = errors.Join(err, f.Close())
 		_ = os.Remove(f.Name())
 	}
 	switch {

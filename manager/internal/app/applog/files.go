@@ -99,7 +99,8 @@ func (d files) append(f *file, text []byte) (int, error) {
 	}
 	n, err := out.Write(text)
 	f.end += int64(n)
-	return n, cmp.Or(err, out.Close())
+	closeErr := out.Close()
+	return n, cmp.Or(err, closeErr)
 }
 
 // pageSize is the most bytes of log text that one read returns. It is larger than any line, but a page

@@ -272,7 +272,9 @@ func (r *Reloader) apply(ctx context.Context, c, from *config.Config, everywhere
 		defer func() { async.ReceiveWithin(ctx, async.Go(r.noteOwners), readFileMax) }() // a release may follow at once
 		defer r.Agent.AwaitStatus(ctx)                                                   // the caller looks for the remarks of the keepers
 		defer awaitStorage(ctx)
-		return cmp.Or(restarted(), awaitAdoptions(ctx, keepers))
+		restartErr := restarted()
+		adoptErr := awaitAdoptions(ctx, keepers) // also after a failed restart
+		return cmp.Or(restartErr, adoptErr)
 	}, nil
 }
 

@@ -111,7 +111,10 @@ func (c *Cleanup) file() samehost.CleanupFile { return samehost.CleanupOf(c.Grou
 
 // Failure returns why the app's last cleanup on this node has failed or can't run yet, or nil.
 func (c *Cleanup) Failure() error {
-	return c.keepOutput(cmp.Or(samehost.FinishEarlierCleanup(c.GroupsFile, c.App, &c.first().earlier), c.file().Failure()))
+	if err := samehost.FinishEarlierCleanup(c.GroupsFile, c.App, &c.first().earlier); err != nil {
+		return c.keepOutput(err)
+	}
+	return c.keepOutput(c.file().Failure())
 }
 
 // keepOutput makes an excerpt of a cleanup's result, and returns that result.
@@ -130,9 +133,15 @@ func (c *Cleanup) save(s run.Start) error {
 	if err != nil && (c.Unit == "" || !errors.Is(err, ErrNoCommand)) {
 		return err
 	}
-	dir, dirErr := filepath.Abs(call.Dir)
+	dir, err := filepath.Abs(call.Dir)
+	if err != nil {
+		return err
+	}
 	job, err := json.Marshal(cleanupJob{c.order(), s, c.Timeout, call.Path, dir, call.Args, []byte(strings.Join(call.Env, separator)), call.IDs, c.Unit, c.Lenient})
-	if err := cmp.Or(dirErr, err, os.MkdirAll(filepath.Dir(string(c.file())), 0o700)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(filepath.Dir(string(c.file())), 0o700); err != nil {
 		return err
 	}
 	return c.Save(string(c.file()), job)

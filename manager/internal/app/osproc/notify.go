@@ -1,7 +1,6 @@
 package osproc
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -60,7 +59,13 @@ func (n *notifySocket) open(parent string, id identity, i *run.Instance) (err er
 	}
 	path := filepath.Join(n.dir, "s")
 	n.conn, err = net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path})
-	if err = cmp.Or(err, os.Chmod(path, 0o600), id.own(n.dir)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := os.Chmod(path, 0o600); err != nil {
+		return err
+	}
+	if err := id.own(n.dir); err != nil {
 		return err
 	}
 	go n.read(i)

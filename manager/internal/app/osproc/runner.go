@@ -202,7 +202,10 @@ func (r *Runner) supervise(i *run.Instance, s run.Start, c *child, call execCall
 // startBody records the child's group, and only then lets the child execute the command.
 func (r *Runner) startBody(i *run.Instance, b body, c *child, call execCall) error {
 	detach := context.AfterFunc(i.Ending(), c.kill) // there is no command yet that could handle a stop signal
-	if err := cmp.Or(r.record(i.Ending(), c), i.Ending().Err()); err != nil {
+	if err := r.record(i.Ending(), c); err != nil {
+		return err
+	}
+	if err := i.Ending().Err(); err != nil {
 		return err
 	}
 	if err := r.limits().apply(c, &call); err != nil {

@@ -82,7 +82,8 @@ func (c withUnmount) Retry() (err error) {
 	if c.command != nil {
 		err = c.command.Retry()
 	}
-	return cmp.Or(err, c.disks.Retry())
+	unmountErr := c.disks.Retry() // also after a failed command
+	return cmp.Or(err, unmountErr)
 }
 
 // buildCleanup is newCleanup, with the unmount. A disk that has left the configuration may still be mounted.

@@ -99,11 +99,12 @@ func (s *site) Arrange(i *run.Instance, start run.Start) (_ func() error, err er
 	if len(releases) == 0 {
 		return nil, err
 	}
-	return func() (first error) {
+	return func() error {
+		var errs []error
 		for _, release := range slices.Backward(releases) {
-			first = cmp.Or(first, release())
+			errs = append(errs, release())
 		}
-		return first
+		return cmp.Or(errs...)
 	}, err
 }
 

@@ -79,11 +79,12 @@ func (d Definition) withCopiedVolumes(data storage.Data) storage.Data {
 		}
 	}
 	data.HasProject = d.projectData() != ""
-	data.MakeVolumes = func(ctx context.Context) (err error) {
+	data.MakeVolumes = func(ctx context.Context) error {
+		var errs []error
 		for _, volume := range volumes {
-			err = cmp.Or(err, volume.Make(ctx))
+			errs = append(errs, volume.Make(ctx))
 		}
-		return err
+		return cmp.Or(errs...)
 	}
 	return data
 }

@@ -58,7 +58,10 @@ func (m Model) readChoices(ctx context.Context) (choices, error) {
 		Services map[string]struct{ Environment choices }
 	}
 	out, err := cmd.Output()
-	if err = cmp.Or(err, readPrinted(out, &printed)); err != nil {
+	if err == nil {
+		err = readPrinted(out, &printed)
+	}
+	if err != nil {
 		return choices{}, fmt.Errorf("compose does not tell which files .env chooses (%w). Set COMPOSE_FILE in the app's env", err)
 	}
 	return printed.Services["x"].Environment, nil

@@ -94,7 +94,8 @@ func KeepBlocked(name string) (free string, changed bool, _ error) {
 
 // closeGate kills what is left in the slice, and stops the slice.
 func closeGate(ctx context.Context, name string) error {
-	_, _ = os.Remove(systemd.Condition.Of(name)), os.Remove(lastFrozen.Of(name))
+	_ = os.Remove(systemd.Condition.Of(name)) // both may be missing
+	_ = os.Remove(lastFrozen.Of(name))
 	samehost.Unit(name).Seal()
 	return systemd.With(ctx, systemd.SliceOf(name), systemd.WorkMax, func(s systemd.Conn) error {
 		_ = s.Other(sentry.Of(name)).Dismiss() // fails if systemd has forgotten it
@@ -146,8 +147,12 @@ func Release(ctx context.Context, name string) error {
 		_ = systemd.With(ctx, systemd.DisksDelay.Of(name), systemd.WorkMax, systemd.Conn.Dismiss)
 	}
 	samehost.Unit(name).Unseal()
-	err = cmp.Or(os.RemoveAll(inputDir.Of(name)), os.RemoveAll(reportOf(name)), os.RemoveAll(string(ledgerOf(name))), os.RemoveAll(lastDirsOf(name)),
-		os.RemoveAll(sliceFileOf(name)), os.Remove(parentDropInOf(name)))
+	var errs []error
+	for _, path := range []string{inputDir.Of(name), reportOf(name), string(ledgerOf(name)), lastDirsOf(name), sliceFileOf(name)} {
+		errs = append(errs, os.RemoveAll(path))
+	}
+	errs = append(errs, os.Remove(parentDropInOf(name)))
+	err = cmp.Or(errs...)
 	for _, path := range []string{filepath.Dir(parentDropInOf(name)), systemd.Gate.Of(name), systemd.Variables.Of(name), systemd.InUse.Of(name), ledgersDir} {
 		_ = os.Remove(path) // a directory stays if it has other files
 	}

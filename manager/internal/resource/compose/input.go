@@ -4,7 +4,6 @@ package compose
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
@@ -86,7 +85,13 @@ type Input struct {
 
 func (m Model) writeInput(dir string) (Input, error) {
 	in := Input{m, dir}
-	return in, cmp.Or(os.RemoveAll(dir), os.MkdirAll(dir, 0o700), os.WriteFile(in.overlayFile(), m.overlay(), 0o600))
+	if err := os.RemoveAll(dir); err != nil {
+		return in, err
+	}
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return in, err
+	}
+	return in, os.WriteFile(in.overlayFile(), m.overlay(), 0o600)
 }
 
 func (in Input) overlayFile() string { return filepath.Join(in.dir, "regent.yaml") }

@@ -135,7 +135,9 @@ func (k *keeping) round(ctx context.Context) {
 	}
 	k.loose = slices.DeleteFunc(k.loose, disk.Missing) // a stray that starts again has the same cgroup
 	if k.holdBackIfUnsure(err); err == nil {
-		k.unsure, err = false, cmp.Or(k.noteVolumes(ctx), k.replaceStrays(ctx))
+		noteErr := k.noteVolumes(ctx)
+		replaceErr := k.replaceStrays(ctx) // also without a ledger: a stray could start again
+		k.unsure, err = false, cmp.Or(noteErr, replaceErr)
 	}
 	if err != nil && err.Error() != k.logged && ctx.Err() == nil {
 		k.Log.Error("the node can't take the Compose project", "err", err)
@@ -194,7 +196,9 @@ func (s sight) stopStrays(ctx context.Context, k Keeper) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, stopTime(running)+time.Duration(len(running))*k.App.Stop.Timeout)
 	defer cancel()
 	for _, c := range s.where(s.isStray) {
-		err = cmp.Or(err, s.daemon.ForbidRestart(ctx, c))
+		if failure := s.daemon.ForbidRestart(ctx, c); err == nil {
+			err = failure
+		}
 	}
 	if len(running) == 0 {
 		return err

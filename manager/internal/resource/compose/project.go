@@ -182,7 +182,7 @@ func (p Project) errSlow() error {
 // read fills the model from the output of "compose config".
 func (m *Model) read(out []byte) error {
 	var found resolved
-	if err := cmp.Or(readPrinted(out, &found), readPrinted(out, &m.printed)); err != nil {
+	if readPrinted(out, &found) != nil || readPrinted(out, &m.printed) != nil {
 		return fmt.Errorf("regent does not understand what compose makes of %s. To see that, %s", m.File, m.advice("config"))
 	}
 	m.resolved, m.digest = found, sha256.Sum256(out)
@@ -198,7 +198,10 @@ func readPrinted(out []byte, into any) error {
 	}
 	maps.DeleteFunc(document, func(key string, _ any) bool { return strings.HasPrefix(key, "x-") })
 	text, err := json.Marshal(document)
-	return cmp.Or(err, json.Unmarshal(text, into))
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(text, into)
 }
 
 // advice returns a command that reads the project as the app does. It leaves out the variables that may be secret.

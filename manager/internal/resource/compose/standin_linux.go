@@ -104,7 +104,9 @@ func (r *instance) create(ctx context.Context, k Keeper) error {
 	if err := r.lock(ctx, systemd.Gate, systemd.AnswerMax); err != nil {
 		return err
 	}
-	if err := cmp.Or(r.lock(ctx, systemd.Variables, createMax), closeGate(ctx, r.name)); err != nil {
+	lockErr := r.lock(ctx, systemd.Variables, createMax)
+	closeErr := closeGate(ctx, r.name) // also without that lock: nothing may be left in the slice
+	if err := cmp.Or(lockErr, closeErr); err != nil {
 		return err
 	}
 	s, err := r.look(ctx, sight{})

@@ -6,7 +6,6 @@ package compose
 // the key, the volume differs from the files, and the app does not start on an empty one.
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -93,7 +92,10 @@ func (m Model) placeVolumes(ctx context.Context, d Daemon) error {
 			err = d.change(ctx, "DELETE", "/volumes/"+r.Name, "")
 		}
 		if err == nil && r.moved {
-			err = cmp.Or(os.MkdirAll(m.VolumeDir, 0o700), os.MkdirAll(r.Options["device"], 0o755))
+			err = os.MkdirAll(m.VolumeDir, 0o700)
+		}
+		if err == nil && r.moved {
+			err = os.MkdirAll(r.Options["device"], 0o755)
 		}
 		if err != nil {
 			return err

@@ -116,7 +116,10 @@ func (h *Holder) take(i *run.Instance, ip config.FloatingIP) (hold func(), err e
 	}
 	if err == nil {
 		a.remove() // a node that was killed may have left it
-		err = cmp.Or(a.awaitFree(i.Ending()), i.Ending().Err())
+		err = a.awaitFree(i.Ending())
+	}
+	if err == nil {
+		err = i.Ending().Err()
 	}
 	if err == nil {
 		err = a.renew()
@@ -151,7 +154,8 @@ func (h *Holder) hold(i *run.Instance, a *address) {
 		deadline := h.Deadline()
 		present, err := a.find()
 		if left := max(a.left(), 0); !present || deadline != renewed || left < leftThen*2/3 {
-			renewed, leftThen, err = deadline, left, cmp.Or(err, a.renew())
+			renewErr := a.renew()
+			renewed, leftThen, err = deadline, left, cmp.Or(err, renewErr)
 		}
 		switch _, down := errors.AsType[linkError](err); {
 		case down:
@@ -209,7 +213,7 @@ func (a *address) remove() bool {
 	all, err := netlink.AddrList(nil, netlink.FAMILY_ALL)
 	for _, other := range all {
 		if other.IP.Equal(a.ip()) && isFloating(other) {
-			err = cmp.Or(err, deleteAddr(other))
+			err = errors.Join(err, deleteAddr(other))
 		}
 	}
 	return err == nil

@@ -103,7 +103,9 @@ func newGate(ip netip.Addr) (_ *gate, err error) {
 			continue
 		}
 		key, lock := &nftables.Table{Name: name + "-key", Family: family}, &nftables.Table{Name: name, Family: family}
-		if err = cmp.Or(err, g.addOwnedTable(key, tableOwner)); g.addOwnedTable(lock, lockFlags) != nil {
+		keyErr := g.addOwnedTable(key, tableOwner)
+		err = cmp.Or(err, keyErr)
+		if g.addOwnedTable(lock, lockFlags) != nil {
 			g.conn.AddTable(lock)
 		}
 		g.conn.FlushTable(lock)

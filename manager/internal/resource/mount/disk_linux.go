@@ -232,7 +232,9 @@ func (d *disk) unmount() (err error) {
 	mounts := d.mounts()
 	d.close()
 	for _, e := range slices.Backward(mounts) {
-		err = cmp.Or(err, e.unmount())
+		if failure := e.unmount(); err == nil {
+			err = failure
+		}
 	}
 	if !d.inUse() || d.replaced() {
 		return nil

@@ -270,7 +270,8 @@ func (h *helper) mount(v volume) error {
 	if !h.mayWrite() {
 		h.fence()
 	}
-	if err = cmp.Or(err, h.save()); err != nil || d.root == nil {
+	saveErr := h.save() // also after a failure, which may have left a mount
+	if err = cmp.Or(err, saveErr); err != nil || d.root == nil {
 		return fmt.Errorf("can't mount %s: %w", v.Device, cmp.Or(err, errors.New("the mount has vanished")))
 	}
 	return nil
@@ -339,7 +340,8 @@ func (h *helper) unmount(d *disk) error {
 			err = d.detachLower() // first, because a mounted image keeps its file open for writing
 		}
 		if h.mayWrite() && (len(users) == 0 || busyFor > busyMax) {
-			err = cmp.Or(err, d.save())
+			saveErr := d.save()
+			err = cmp.Or(err, saveErr)
 		}
 		if len(users) > 0 {
 			err = fmt.Errorf("it is busy: %v still uses it", users[0])

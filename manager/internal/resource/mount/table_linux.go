@@ -1,7 +1,6 @@
 package mount
 
 import (
-	"cmp"
 	"fmt"
 	"os"
 	"runtime"
@@ -80,14 +79,24 @@ func (e entry) unmount() error {
 
 // inNamespace calls f in the mount namespace of the process, and in a directory that is named from outside.
 func (p process) inNamespace(directory string, f func() error) error {
-	ns, nsErr := os.Open(fmt.Sprintf("/proc/%d/ns/mnt", int(p)))
-	dir, dirErr := os.Open(directory)
-	defer func() { _, _ = ns.Close(), dir.Close() }()
+	ns, err := os.Open(fmt.Sprintf("/proc/%d/ns/mnt", int(p)))
+	if err != nil {
+		return err
+	}
+	defer func() { _ = ns.Close() }()
+	dir, err := os.Open(directory)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = dir.Close() }()
 	return onSpareThread(func() error {
-		if err := cmp.Or(nsErr, dirErr, unix.Unshare(unix.CLONE_FS)); err != nil {
+		if err := unix.Unshare(unix.CLONE_FS); err != nil {
 			return err
 		}
-		if err := cmp.Or(unix.Setns(int(ns.Fd()), unix.CLONE_NEWNS), dir.Chdir()); err != nil {
+		if err := unix.Setns(int(ns.Fd()), unix.CLONE_NEWNS); err != nil {
+			return err
+		}
+		if err := dir.Chdir(); err != nil {
 			return err
 		}
 		return f()

@@ -1,7 +1,6 @@
 package mount
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -163,7 +162,11 @@ func (d Disks) start() (c *child, _ error) {
 		return nil, err
 	}
 	defer func() { _ = f.Close() }()
-	if err = cmp.Or(unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB), recordFile{f}.write(d.record())); err == nil {
+	err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
+	if err == nil {
+		err = recordFile{f}.write(d.record())
+	}
+	if err == nil {
 		c, err = startHelper(f, d.Log)
 	}
 	if err != nil {

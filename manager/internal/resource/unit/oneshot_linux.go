@@ -141,7 +141,13 @@ func (s conn) stopAtOnce(st service.State) (service.State, error) {
 func (s conn) repeatStop() (st service.State, err error) {
 	path := emptyStartOf(s.Name)
 	defer func() { _ = os.Remove(path) }() // installGate then makes systemd forget it
-	err = cmp.Or(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(emptyStart), 0o644), s.Reload())
+	err = os.MkdirAll(filepath.Dir(path), 0o755)
+	if err == nil {
+		err = os.WriteFile(path, []byte(emptyStart), 0o644)
+	}
+	if err == nil {
+		err = s.Reload()
+	}
 	if err == nil {
 		err = s.Start(systemd.Alone)
 	}

@@ -88,8 +88,14 @@ func openGate(ctx context.Context, k Keeper, env []string) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(unix.Flock(untilExit, unix.LOCK_EX), unix.Flock(int(lock.Fd()), unix.LOCK_EX)); err != nil || k.Schedule.IsSet() { // see startJob
+	if err := unix.Flock(untilExit, unix.LOCK_EX); err != nil {
 		return lock, err
+	}
+	if err := unix.Flock(int(lock.Fd()), unix.LOCK_EX); err != nil {
+		return lock, err
+	}
+	if k.Schedule.IsSet() { // see startJob
+		return lock, nil
 	}
 	return lock, systemd.MeetCondition(k.Unit)
 }

@@ -356,9 +356,8 @@ func runCleanups(groupsFile string, files []CleanupFile, log *slog.Logger, await
 	})
 }
 
-// EnableCleanups notes in the groups file that apps have cleanups. Call it before the first Add. Older
-// versions of regent, which have no cleanups, reject a file with this line. So they can't report the
-// node as dead while a cleanup is pending.
+// EnableCleanups notes in the groups file that apps have cleanups. Call it before the first Add.
+// A Prover then does not report the node as dead while a cleanup is pending.
 func (g *Groups) EnableCleanups() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()

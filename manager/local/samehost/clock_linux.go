@@ -33,38 +33,5 @@ var ClockID = sync.OnceValue(func() string {
 	if namespace := procinfo.Namespace(procinfo.Self, "time"); namespace != "" {
 		id += "/" + strings.Trim(strings.TrimPrefix(namespace, "time:"), "[]")
 	}
-	return id + "/raw" // up to 0.2.0, the clock was CLOCK_BOOTTIME
+	return id + "/raw" // other nodes compare the whole text
 })
-
-// KillTimer makes the kernel send SIGKILL to this process by a deadline. That works even if the process is stopped,
-// swapped out or gets no CPU time, but such a process gets the signal early. A nil KillTimer does nothing.
-type KillTimer struct{ signal *leaseclock.Signal }
-
-// NewKillTimer makes a timer that is not armed.
-func NewKillTimer() (*KillTimer, error) { return newTimer(leaseclock.NewKill()) }
-
-// NewWakeTimer makes a timer that sends SIGCONT instead. That signal wakes a stopped process.
-func NewWakeTimer() (*KillTimer, error) { return newTimer(leaseclock.NewWake()) }
-
-func newTimer(s *leaseclock.Signal, err error) (*KillTimer, error) {
-	if err != nil {
-		return nil, err
-	}
-	return &KillTimer{s}, nil
-}
-
-// Arm makes the kernel kill this process by the given Boottime. It replaces the previous deadline. 0
-// disarms the timer.
-func (t *KillTimer) Arm(at time.Duration) error {
-	if t == nil {
-		return nil
-	}
-	return t.signal.Arm(at)
-}
-
-// Close removes the timer.
-func (t *KillTimer) Close() {
-	if t != nil {
-		t.signal.Close()
-	}
-}

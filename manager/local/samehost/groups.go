@@ -40,7 +40,7 @@ type Group struct {
 	StartTime uint64     // start time of the leader, in clock ticks after boot
 	Cgroup    cgroup.Dir // holds everything that the group has started; empty: no cgroup
 	Unit      Unit       // lives and dies with the group; empty: none
-	Local     bool       // the app is not distributed; the groups file keeps this only after MarkLocalApps
+	Local     bool       // the app is not distributed
 }
 
 // NoPGID is the number of a Group that is only a cgroup. It is above every pid, so all versions of regent find no process group.
@@ -55,7 +55,7 @@ const (
 	lineGone     byte = '-'
 	noApp             = "-" // stands for the warden
 	unitMark          = " unit="
-	localMark         = " (local)" // may end a line: see MarkLocalApps
+	localMark         = " (local)" // may end a line
 
 	compactAbove = 64 << 10 // bytes; about a thousand restarts of an app write this much
 	sizeMax      = 16 << 20 // bytes that a reader accepts
@@ -66,7 +66,7 @@ func (g Group) line(verb byte) string {
 	if g.Cgroup != "" {
 		line += " " + strconv.Quote(string(g.Cgroup))
 	}
-	if g.Unit != "" { // older versions refuse such a line, so they prove nothing about a unit
+	if g.Unit != "" {
 		line += unitMark + string(g.Unit)
 	}
 	if g.Local {
@@ -96,9 +96,8 @@ func parseLine(line string) (verb byte, g Group, err error) {
 // Groups writes the groups file of this run of a node. Other processes of this host read the file
 // when the node is dead. The methods are safe for concurrent use.
 type Groups struct {
-	path       string
-	header     string
-	marksLocal bool
+	path   string
+	header string
 
 	mu        sync.Mutex
 	file      *os.File
@@ -135,10 +134,6 @@ func CreateGroups(dir string, id policy.Nonce) (*Groups, error) {
 // Path returns the path of the groups file.
 func (g *Groups) Path() string { return g.path }
 
-// MarkLocalApps makes the file keep Group.Local. Call it before the first group is added. Only a node
-// with a watchdog does so, because older versions of regent can't read such a file.
-func (g *Groups) MarkLocalApps() { g.marksLocal = true }
-
 // Add records a group. Its command may be executed only after Add has returned nil. Add does not
 // call fsync, because the file matters only until the next boot.
 func (g *Groups) Add(group Group) error {
@@ -146,7 +141,6 @@ func (g *Groups) Add(group Group) error {
 }
 
 func (g *Groups) add(group Group) error {
-	group.Local = group.Local && g.marksLocal
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if err := g.appendLocked(group.line(lineAdd)); err != nil {
@@ -161,7 +155,6 @@ func (g *Groups) add(group Group) error {
 func (g *Groups) Remove(group Group) { Tidying.Do(func() { g.remove(group) }) }
 
 func (g *Groups) remove(group Group) {
-	group.Local = group.Local && g.marksLocal
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	i := slices.Index(g.live, group)

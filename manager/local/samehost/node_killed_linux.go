@@ -31,8 +31,8 @@ import (
 //  5. Another node on the same host kills them: Prover.Prove.
 //  6. The node kills them when it starts again: KillEarlierRuns.
 //
-// A node that hangs is killed before its lease ends: by the warden, or else by the kernel's
-// KillTimer. Then the same six defences apply.
+// A node that hangs is killed before its lease ends: by the warden, or else by the kernel:
+// see leaseclock.NewKill. Then the same six defences apply.
 //
 // Before the node executes a command, it writes the process group or its cgroup to the groups file, and sends
 // it to the warden. Defences 3 to 6 read that file. Defences 2 and 5 also prove the node's death, so that

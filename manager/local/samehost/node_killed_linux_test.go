@@ -30,9 +30,6 @@ import (
 const mark = "SAMEHOST_TEST_RUN"
 
 func TestMain(m *testing.M) {
-	if d := os.Getenv(timerChildEnv); d != "" {
-		timerChild(d)
-	}
 	if script := os.Getenv("SAMEHOST_TEST_AGENT"); script != "" {
 		actAsNode(script)
 	}

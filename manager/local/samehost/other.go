@@ -78,17 +78,6 @@ func KillEarlierRuns(string, string, *slog.Logger) error { return nil }
 // Survivor returns 0: this system does not show which processes are alive.
 func (Group) Survivor() int { return 0 }
 
-// KillTimer does not exist on this system.
-type KillTimer struct{}
-
-func NewKillTimer() (*KillTimer, error) { return nil, errors.ErrUnsupported }
-
-func NewWakeTimer() (*KillTimer, error) { return nil, errors.ErrUnsupported }
-
-func (*KillTimer) Arm(time.Duration) error { return nil }
-
-func (*KillTimer) Close() {}
-
 // Shortage is unknown here.
 func Shortage(int) policy.Shortage { return "" }
 

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/host/leaseclock"
 	"github.com/regent/regent/manager/local/samehost"
 	"github.com/regent/regent/policy/candidate"
 )
@@ -60,7 +61,7 @@ type warden struct {
 	messages   chan message // closed when the candidate has died
 	events     chan os.Signal
 	calls      chan func() // other goroutines have the loop call these
-	wake, kill *samehost.KillTimer
+	wake, kill *leaseclock.Signal
 	terminal   *terminal
 
 	connect    Connect
@@ -87,8 +88,8 @@ type warden struct {
 
 func (w *warden) run() error {
 	var noWake, noKill error
-	w.wake, noWake = samehost.NewWakeTimer()
-	w.kill, noKill = samehost.NewKillTimer()
+	w.wake, noWake = leaseclock.NewWake()
+	w.kill, noKill = leaseclock.NewKill()
 	if err := errors.Join(noWake, noKill); err != nil {
 		return err
 	}

@@ -33,20 +33,6 @@ func (r *Reloader) watchOwners(ctx context.Context) {
 	r.noteOwners() // the data may have moved in the last second
 }
 
-// renewGates lets the gates of apps that have left under an earlier version explain themselves. The others have a keeper.
-func (r *Reloader) renewGates(ctx context.Context) {
-	if systemd.CheckMachine() != nil {
-		return
-	}
-	r.mu.Lock() // a reload could not take a unit meanwhile
-	defer r.mu.Unlock()
-	for _, unit := range local.KeptUnits() {
-		if !r.Runners.defs.Config.TakesUnit(r.Roster.Self, unit) && !systemd.MayBeInUse(unit) {
-			_, _ = local.KeepUnitBlocked(ctx, unit) // the old gate blocks just as well
-		}
-	}
-}
-
 // noteOwners writes the notes that have changed. It may hang.
 func (r *Reloader) noteOwners() {
 	notes := &r.notes

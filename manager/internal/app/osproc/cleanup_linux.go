@@ -235,7 +235,7 @@ func cleanupMain() {
 	if err != nil {
 		err = fmt.Errorf("its file is damaged: %w", err)
 	} else {
-		timer, _ := samehost.NewKillTimer()
+		timer, _ := leaseclock.NewKill()
 		// The timer frees the lock if this process hangs.
 		if groupsFile := os.Getenv(samehost.CleanupGroupsVariable); groupsFile != "" {
 			_ = timer.Arm(samehost.Boottime() + job.Wait + filesMax)

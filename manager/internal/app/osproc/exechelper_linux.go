@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/regent/regent/internal/host/cgroup"
+	"github.com/regent/regent/internal/host/leaseclock"
 	"github.com/regent/regent/internal/host/procinfo"
 	"github.com/regent/regent/manager/local/samehost"
 )
@@ -65,7 +66,7 @@ func Main() {
 		samehost.Unprotected(func() { becomeCommand(call, parent, socket) })
 	} else {
 		const limit = 5 * time.Second // killing the apps normally takes milliseconds
-		timer, _ := samehost.NewKillTimer()
+		timer, _ := leaseclock.NewKill()
 		_ = timer.Arm(samehost.Boottime() + 2*limit) // in case something hangs
 		time.Sleep(wardenFirst)
 		var cleanups sync.WaitGroup

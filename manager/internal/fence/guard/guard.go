@@ -12,6 +12,7 @@ import (
 
 	"github.com/regent/regent/internal/host/disk"
 	"github.com/regent/regent/internal/host/firstprocess"
+	"github.com/regent/regent/internal/host/leaseclock"
 	"github.com/regent/regent/manager/internal/app/osproc"
 	"github.com/regent/regent/manager/internal/fence/warden"
 	"github.com/regent/regent/manager/internal/node/datadir"
@@ -50,8 +51,8 @@ type Guard struct {
 	ID     policy.Nonce
 	Lease  policy.Lease
 	Groups *samehost.Groups
-	Warden *warden.Client      // nil: no warden
-	timer  *samehost.KillTimer // nil: no kernel timer
+	Warden *warden.Client     // nil: no warden
+	timer  *leaseclock.Signal // nil: no kernel timer
 }
 
 // Start creates the groups file and the kernel timer, and starts the warden.
@@ -78,7 +79,7 @@ func Start(s Settings) (*Guard, error) {
 	if s.Shared {
 		return g, nil
 	}
-	if g.timer, err = samehost.NewKillTimer(); err != nil {
+	if g.timer, err = leaseclock.NewKill(); err != nil {
 		s.Log.Info("there is no kernel timer on this system: nothing kills a node that hangs", "cause", err)
 	}
 	if s.NoWarden {

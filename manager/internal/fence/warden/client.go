@@ -73,7 +73,6 @@ func Start(o Options) (*Client, error) {
 		if err != nil {
 			return nil, fmt.Errorf("watchdog %s: %w", o.Node.Watchdog, err)
 		}
-		o.Groups.MarkLocalApps()
 		watchdog = startFeeder(device)
 		watchdog.feedUntil(0)
 		o.Log.Info("the watchdog is on", "device", o.Node.Watchdog)

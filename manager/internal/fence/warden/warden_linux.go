@@ -96,7 +96,7 @@ type warden struct {
 	pidfd     int // refers to the node: see samehost.OpenParent
 	alarmFD   int // a timerfd; unlike Go's timers, it keeps running while the machine is suspended
 	socket    *os.File
-	killTimer *samehost.KillTimer
+	killTimer *leaseclock.Signal
 	feeder    *feeder // nil: no watchdog
 	pauses    pauses
 
@@ -119,7 +119,7 @@ func (w *warden) open(parent int) (err error) {
 	}
 	_ = unix.SetNonblock(samehost.SocketFD, true) // SetWriteDeadline works only on a non-blocking socket
 	w.socket = os.NewFile(samehost.SocketFD, "node")
-	w.killTimer, err = samehost.NewKillTimer()
+	w.killTimer, err = leaseclock.NewKill()
 	return err
 }
 

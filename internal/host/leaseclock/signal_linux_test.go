@@ -1,4 +1,4 @@
-package samehost
+package leaseclock
 
 import (
 	"bufio"
@@ -11,18 +11,25 @@ import (
 	"time"
 )
 
-const timerChildEnv = "SAMEHOST_TEST_TIMER"
+const timerChildEnv = "LEASECLOCK_TEST_TIMER"
+
+func TestMain(m *testing.M) {
+	if d := os.Getenv(timerChildEnv); d != "" {
+		timerChild(d)
+	}
+	m.Run()
+}
 
 // timerChild runs in a child process. It sets the kill timer to the given duration, prints the result,
 // and waits until stdin is closed.
 func timerChild(text string) {
 	d, err := time.ParseDuration(text)
-	t, errNew := NewKillTimer()
+	t, errNew := NewKill()
 	if err = errors.Join(err, errNew); err == nil {
-		err = t.Arm(Boottime() + time.Hour)
+		err = t.Arm(Now() + time.Hour)
 	}
 	if err == nil && d > 0 {
-		err = t.Arm(Boottime() + d)
+		err = t.Arm(Now() + d)
 	} else if err == nil {
 		err = t.Arm(0)
 	}
@@ -77,9 +84,9 @@ func TestKillTimerCanBeDisarmed(t *testing.T) {
 // The kernel's timer is set early, so a running process must postpone it.
 func TestKillTimerSparesARunningProcessUntilItsDeadline(t *testing.T) {
 	t.Parallel()
-	began := Boottime()
+	began := Now()
 	cmd, _ := startTimerChild(t, "10s")
-	if err := cmd.Wait(); err == nil || Boottime()-began < 8200*time.Millisecond {
-		t.Fatalf("ended with %v after %v", err, Boottime()-began)
+	if err := cmd.Wait(); err == nil || Now()-began < 8200*time.Millisecond {
+		t.Fatalf("ended with %v after %v", err, Now()-began)
 	}
 }

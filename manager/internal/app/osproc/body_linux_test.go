@@ -2,7 +2,9 @@ package osproc
 
 import (
 	"bytes"
+	"encoding"
 	"reflect"
+	"regexp"
 	"slices"
 	"testing"
 	"time"
@@ -56,4 +58,29 @@ func TestHelperGetsTheSettingsOfEachKind(t *testing.T) {
 			t.Errorf("%+v: the seal is on %q", c.command, b.sealed())
 		}
 	}
+}
+
+// gob would drop a field that is not exported, and would refuse an interface or a nil pointer only when an app has one.
+func TestStandInGetsAllPartsOfTheExportedSettings(t *testing.T) {
+	var visit func(path string, typ reflect.Type)
+	visit = func(path string, typ reflect.Type) {
+		if typ.Implements(reflect.TypeFor[encoding.BinaryMarshaler]()) {
+			return
+		}
+		switch typ.Kind() {
+		case reflect.Interface, reflect.Pointer, reflect.Func, reflect.Chan:
+			t.Errorf("%s has the type %v", path, typ)
+		case reflect.Slice, reflect.Array, reflect.Map:
+			visit(path, typ.Elem())
+		case reflect.Struct:
+			for field := range typ.Fields() {
+				if field.IsExported() {
+					visit(path+"."+field.Name, field.Type)
+				} else if regexp.MustCompile(`^App\.(Stop|Restart|Checks|Schedule)\b`).MatchString(path) { // a stand-in reads these
+					t.Errorf("%s.%s is not exported", path, field.Name)
+				}
+			}
+		}
+	}
+	visit("App", reflect.TypeFor[config.App]())
 }

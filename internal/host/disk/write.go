@@ -34,11 +34,6 @@ func Replace(path string, data []byte) error {
 	return Write(path, data, Options{Temporary: path + ".next"})
 }
 
-// ReplaceVia is like Replace. The caller names the temporary file.
-func ReplaceVia(temporary, path string, data []byte) error { // SHIM
-	return Write(path, data, Options{Temporary: temporary})
-}
-
 // WriteSynced writes a file in place, so the file keeps its inode. It returns when the data is safely on the disk.
 func WriteSynced(path string, data []byte) error {
 	file, err := os.OpenFile(path, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)

@@ -27,8 +27,34 @@ type orderFlags struct {
 	explain.Action
 }
 
-// give is the RunE of such a command.
-func (f *orderFlags) give(*cobra.Command, []string) error { return f.prepare(carryOut) }
+// gives completes a command that has its own flags already. By default it needs an operator, and carries the order out.
+func (f *orderFlags) gives(verb string, cmd *cobra.Command) *cobra.Command {
+	f.Verb = verb
+	cmd.PreRunE = f.read
+	if cmd.Annotations == nil {
+		cmd.Annotations = changes(access.Operator)
+	}
+	if cmd.RunE == nil {
+		cmd.RunE = func(*cobra.Command, []string) error { return f.prepare(carryOut) }
+	}
+	f.bind(cmd)
+	return cmd
+}
+
+// read takes the app or the node from the first argument, as the usage line says, and checks --for.
+func (f *orderFlags) read(cmd *cobra.Command, args []string) (err error) {
+	switch placeholderOfArgument(cmd, 0) {
+	case "APP":
+		err = readApp(&f.App)(cmd, args)
+	case "NODE":
+		f.Node = node.Name(args[0])
+		err = checkFlag(title(cmd), f.Node, node.Parse)
+	}
+	if err == nil && cmd.Flags().Changed("for") && f.For < time.Millisecond {
+		return usage("--for", "must be longer than 0")
+	}
+	return err
+}
 
 // prepare connects, and calls then() with the order.
 func (f *orderFlags) prepare(then func(context.Context, *client, *remote.Order) error) error {
@@ -65,13 +91,6 @@ func carryOut(ctx context.Context, c *client, o *remote.Order) error {
 	return cmp.Or(err, printErr)
 }
 
-// appCommand makes cmd give an order about the app in its argument.
-func (f *orderFlags) appCommand(verb string, cmd *cobra.Command) *cobra.Command {
-	f.Verb = verb
-	cmd.Annotations, cmd.PreRunE, cmd.RunE = changes(access.Operator), readApp(&f.App), f.give
-	return cmd
-}
-
 // userName returns who runs this command, as USER@HOST. Nobody checks it.
 func userName() string {
 	name := cmp.Or(os.Getenv("SUDO_USER"), os.Getenv("USER"))
@@ -82,25 +101,6 @@ func userName() string {
 	return service.CleanUser(name + "@" + host)
 }
 
-// readNode returns a PreRunE that puts the argument NODE into an action.
-func readNode(a *explain.Action) func(*cobra.Command, []string) error {
-	return func(cmd *cobra.Command, args []string) error {
-		a.Node = node.Name(args[0])
-		return checkFlag(title(cmd), a.Node, node.Parse)
-	}
-}
-
-func addReasonFlag(cmd *cobra.Command, a *explain.Action) {
-	cmd.Flags().StringVar(&a.Reason, "reason", "", "tell the others why; status and why show this `TEXT`")
-}
-
-// readDuration returns a PreRunE that puts the flag --for into an action.
-func readDuration(a *explain.Action, d *days) func(*cobra.Command, []string) error {
-	return func(cmd *cobra.Command, _ []string) error {
-		a.For = time.Duration(*d)
-		if cmd.Flags().Changed("for") && a.For < time.Millisecond {
-			return usage("--for", "must be longer than 0")
-		}
-		return nil
-	}
+func (f *orderFlags) addReasonFlag(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&f.Reason, "reason", "", "tell the others why; status and why show this `TEXT`")
 }

@@ -17,7 +17,7 @@ import (
 func newTrigger() *cobra.Command {
 	var f orderFlags
 	var wait bool
-	cmd := f.appCommand(remote.VerbTrigger, &cobra.Command{
+	cmd := &cobra.Command{
 		Use:   "trigger APP",
 		Short: "Run a scheduled job now",
 		Long: `Starts one run of an app with a schedule, on the node that owns the app. The command ends when the
@@ -29,16 +29,15 @@ exits with the run's exit status, or with 1 if the run has none. Ctrl-C leaves t
 The due times stay as they are. While a run is under way, the command is refused.`,
 		Example: `  regent trigger backup
   regent trigger backup --wait`,
-	})
-	cmd.RunE = func(*cobra.Command, []string) error {
-		if wait {
-			return f.prepare(followRun)
-		}
-		return f.prepare(carryOut)
+		RunE: func(*cobra.Command, []string) error {
+			if wait {
+				return f.prepare(followRun)
+			}
+			return f.prepare(carryOut)
+		},
 	}
 	cmd.Flags().BoolVar(&wait, "wait", false, "print the run's output, and exit with its result")
-	f.bind(cmd)
-	return cmd
+	return f.gives(remote.VerbTrigger, cmd)
 }
 
 // followRun carries out a trigger, and prints the run's output in place of the result.

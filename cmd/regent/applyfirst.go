@@ -3,7 +3,6 @@ package main
 // This file is the part of "regent apply" in which a person chooses the first data of an app.
 
 import (
-	"bufio"
 	"context"
 	"fmt"
 	"os"
@@ -76,9 +75,7 @@ func contestText(doc *status.Document, nodes []rollout.Node, c rollout.Contest) 
 
 // askForMachine returns "" unless the answer names a node of the contest.
 func (f *applyFlags) askForMachine(nodes []rollout.Node, c rollout.Contest) node.Name {
-	defer waitsForUser(f.command.Context())()
-	fmt.Fprintf(f.command.ErrOrStderr(), "Which machine has the right files? [%s] ", status.Join(c.Nodes, ", "))
-	answer, _ := runInterruptibly(f.command.Context(), func() (string, error) { return bufio.NewReader(f.command.InOrStdin()).ReadString('\n') })
+	answer := readAnswer(f.command.Context(), f.command, fmt.Sprintf("Which machine has the right files? [%s] ", status.Join(c.Nodes, ", ")))
 	on := nodesOn(nodes, strings.TrimSpace(answer))
 	if len(on) != 1 {
 		return ""

@@ -176,7 +176,6 @@ Settings that differ between the machines still count, unless you add --accept-s
 }
 
 func newAccept() *cobra.Command {
-	var yes bool
 	var f orderFlags
 	cmd := &cobra.Command{
 		Use:   "accept APP [--on NODE]",
@@ -195,16 +194,14 @@ The app must not run on another node. A stopped app stays stopped.`,
 				if err := printf(c.command, "%s", o.LossText()); err != nil {
 					return err
 				}
-				if !yes {
-					if err := confirm(c.command, fmt.Sprintf("Accept the data of %s?", o.Node)); err != nil {
-						return err
-					}
+				if err := confirm(c.command, fmt.Sprintf("Accept the data of %s?", o.Node)); err != nil {
+					return err
 				}
 				return carryOut(ctx, c, o)
 			})
 		},
 	}
 	cmd.Flags().StringVar((*string)(&f.Node), "on", "", "accept the data of `NODE` (default: the node on this machine)")
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "don't ask")
+	cmd.Flags().BoolP("yes", "y", false, "don't ask")
 	return f.gives(remote.VerbAccept, cmd)
 }

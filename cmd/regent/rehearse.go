@@ -20,9 +20,9 @@ import (
 
 type rehearseFlags struct {
 	target
-	app                  policy.App
-	on                   node.Name
-	drained, yes, dryRun bool
+	app             policy.App
+	on              node.Name
+	drained, dryRun bool
 }
 
 func newRehearse() *cobra.Command {
@@ -62,7 +62,7 @@ The exit code is 0 if all standbys have passed, and 1 if one has failed or was s
 	fs.StringVar((*string)(&f.on), "on", "", "rehearse only on `NODE` (default: on all standbys)")
 	fs.BoolVar(&f.drained, "drained", false, "rehearse on that node although it is drained; it stays drained")
 	fs.BoolVar(&f.dryRun, "dry-run", false, "only show the plan")
-	fs.BoolVarP(&f.yes, "yes", "y", false, "don't ask")
+	fs.BoolP("yes", "y", false, "don't ask")
 	addJSONFlag(cmd)
 	f.bind(cmd)
 	return cmd
@@ -88,10 +88,8 @@ func (f *rehearseFlags) rehearse(ctx context.Context, c *client) error {
 		if f.dryRun {
 			return printResult(f.command, report, "this was a dry run: nothing has changed\n")
 		}
-		if !f.yes {
-			if err := confirm(f.command, fmt.Sprintf("Rehearse %s?", f.app)); err != nil {
-				return err
-			}
+		if err := confirm(f.command, fmt.Sprintf("Rehearse %s?", f.app)); err != nil {
+			return err
 		}
 		err = r.TryEach(ctx, a, &report)
 		_, _ = io.WriteString(progress, "\n")

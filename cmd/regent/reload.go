@@ -26,7 +26,7 @@ import (
 
 type reloadFlags struct {
 	requestFlags
-	all, yes, dryRun bool
+	all, dryRun bool
 }
 
 func newReload() *cobra.Command {
@@ -64,7 +64,7 @@ file has an error.`,
 		},
 	}
 	cmd.Flags().BoolVar(&f.all, "all", false, "reload all nodes that are up")
-	cmd.Flags().BoolVarP(&f.yes, "yes", "y", false, "restart apps and stop units without asking")
+	cmd.Flags().BoolP("yes", "y", false, "restart apps and stop units without asking")
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "only show the difference")
 	markFlagsExclusive(cmd, "on", "all")
 	f.bind(cmd)
@@ -138,7 +138,7 @@ func (f *reloadFlags) reload(ctx context.Context, c *client) error {
 	} else if moves || slices.ContainsFunc(plans, nodePlan.restarts) {
 		question = "Reload, and restart these apps?"
 	}
-	if question != "" && !f.yes {
+	if question != "" {
 		if err := confirm(f.command, question); err != nil {
 			return err
 		}
@@ -308,18 +308,30 @@ func (p nodePlan) text() string {
 
 var effectWords = map[config.Effect]string{config.Restarts: "changed", config.NotApplied: "not applied", config.Unusable: "not applied"}
 
-// confirm returns nil if the user agrees.
+// confirm returns nil if the user agrees, or has given --yes.
 func confirm(cmd *cobra.Command, question string) error {
+	if yes, _ := cmd.Flags().GetBool("yes"); yes {
+		return nil
+	}
 	if in, ok := cmd.InOrStdin().(*os.File); !ok || !isTerminal(in) {
 		return failure(title(cmd), "nothing was changed: there is no terminal to ask %q", question).withHint("to agree, add --yes")
 	}
-	defer waitsForUser(cmd.Context())()
-	fmt.Fprint(cmd.ErrOrStderr(), question+" [y/N] ")
-	answer, _ := runInterruptibly(cmd.Context(), func() (string, error) { return bufio.NewReader(cmd.InOrStdin()).ReadString('\n') })
-	if answer = strings.ToLower(strings.TrimSpace(answer)); answer != "y" && answer != "yes" {
+	if !isYes(readAnswer(cmd.Context(), cmd, question+" [y/N] ")) {
 		return failure(title(cmd), "nothing was changed")
 	}
 	return nil
+}
+
+// readAnswer prints a prompt, and returns the line that the user types. Without a line break, the input or ctx has ended.
+func readAnswer(ctx context.Context, cmd *cobra.Command, prompt string) string {
+	defer waitsForUser(ctx)()
+	fmt.Fprint(cmd.ErrOrStderr(), prompt)
+	answer, _ := runInterruptibly(ctx, func() (string, error) { return bufio.NewReader(cmd.InOrStdin()).ReadString('\n') })
+	return answer
+}
+
+func isYes(answer string) bool {
+	return slices.Contains([]string{"yes", "y"}, strings.ToLower(strings.TrimSpace(answer)))
 }
 
 // applyReloads begins with the nodes that restart an app. If the new command fails there, the standbys

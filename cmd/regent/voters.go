@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"fmt"
 	"slices"
@@ -205,13 +204,11 @@ func (c *client) recover(ctx context.Context, n node.Name, yes bool) error {
 }
 
 func (c *client) confirmed(ctx context.Context, prompt string) bool {
-	defer waitsForUser(ctx)()
-	fmt.Fprint(c.command.ErrOrStderr(), prompt)
-	text, _ := runInterruptibly(ctx, func() (string, error) { return bufio.NewReader(c.command.InOrStdin()).ReadString('\n') })
+	text := readAnswer(ctx, c.command, prompt)
 	if !strings.HasSuffix(text, "\n") {
 		fmt.Fprintln(c.command.ErrOrStderr())
 	}
-	return slices.Contains([]string{"yes", "y"}, strings.ToLower(strings.TrimSpace(text)))
+	return isYes(text)
 }
 
 func recoveryText(plan voters.Recovery) string {

@@ -14,7 +14,6 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/manager/remote"
-	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/applying"
 	"github.com/regent/regent/policy/applying/rollout"
@@ -131,10 +130,7 @@ func (f *applyFlags) apply(ctx context.Context, c *client) error {
 		}
 	}
 	f.result.Changed = true
-	if err := f.finish(ctx, c, doc, plan, reloads); err != nil {
-		return err
-	}
-	return unfinished(plan)
+	return f.finish(ctx, c, doc, plan, reloads)
 }
 
 // statusWithQuorum waits only with --timeout, as in a script that has just started the nodes.
@@ -291,7 +287,7 @@ func (c *client) carryOut(ctx context.Context, doc *status.Document, plan rollou
 		moves.add(m.App, func() (string, error) {
 			moved, err := c.orders.ApplyMove(ctx, doc, m.App, m.To)
 			if !moved {
-				return "", withApp(m.App, exitErrorOf(err))
+				return "", fmt.Errorf("%s: %w", m.App, exitErrorOf(err))
 			}
 			if err != nil {
 				return "", exitErrorOf(err)
@@ -319,16 +315,9 @@ func (c *client) startAsPlanned(ctx context.Context, doc *status.Document, s rol
 			withHint("remove the cause, or run: regent stop " + string(s.App))
 	}
 	if err != nil {
-		return "", withApp(s.App, err)
+		return "", fmt.Errorf("%s: %w", s.App, err)
 	}
 	return strings.TrimSuffix(outcome.Text, "\n"), nil
-}
-
-func withApp(app policy.App, err error) error {
-	if err == nil {
-		return nil
-	}
-	return fmt.Errorf("%s: %w", app, err)
 }
 
 // surveyedOrAsBefore assumes that a node without a new answer still runs its units.

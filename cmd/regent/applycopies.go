@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -18,13 +19,14 @@ func (f *applyFlags) finish(ctx context.Context, c *client, doc *status.Document
 	before := copyWarnings(reloads)
 	hasCopies := slices.ContainsFunc(surveyed(reloads), func(n rollout.Node) bool { return len(n.Copies) > 0 })
 	if !hasCopies || len(plan.Start) == 0 {
-		return nil
+		return unfinished(plan)
 	}
 	defer waitsFor(ctx, step{text: "a last look at the data of the apps that have started"})()
 	after := copyWarnings(c.planReloads(ctx, answeringNodes(doc)))
 	added := slices.DeleteFunc(after, func(text string) bool { return slices.Contains(before, text) })
 	f.result.Notes = append(f.result.Notes, added...)
-	return printf(f.command, "%s", paragraph("Note:", added))
+	printErr := printf(f.command, "%s", paragraph("Note:", added))
+	return cmp.Or(printErr, unfinished(plan))
 }
 
 func copyWarnings(reloads []nodePlan) []string {

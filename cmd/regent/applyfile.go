@@ -371,8 +371,5 @@ func (f *applyFlags) applyInstalled(ctx context.Context, c *client, shown rollou
 		f.result.Effects = append([]string{}, plan.Effects...)
 	}
 	f.result.Changed = f.result.Changed || !plan.Empty()
-	if err := f.finish(ctx, c, doc, plan, reloads); err != nil {
-		return err
-	}
-	return unfinished(plan)
+	return f.finish(ctx, c, doc, plan, reloads)
 }

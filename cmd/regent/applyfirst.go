@@ -86,7 +86,7 @@ func (f *applyFlags) askForMachine(nodes []rollout.Node, c rollout.Contest) node
 func (c *client) acceptChoices(ctx context.Context, choices []rollout.Choice) error {
 	for _, choice := range choices {
 		if err := c.orders.ApplyChoice(ctx, choice); err != nil {
-			return withApp(choice.App, exitErrorOf(err))
+			return fmt.Errorf("%s: %w", choice.App, exitErrorOf(err))
 		}
 	}
 	return nil

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 
+	"github.com/spf13/cobra"
+
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/manager/remote"
@@ -75,4 +77,22 @@ func (c *client) onVoters() bool { return c.remote().OnVoters() }
 // remote returns the functions that commands have in common with the page.
 func (c *client) remote() remote.Client {
 	return remote.Client{Service: c.svc, APIPrefix: c.apiPrefix, Local: c.local, Conn: c.conn}
+}
+
+func addOnFlag(cmd *cobra.Command, n *node.Name) {
+	cmd.Flags().StringVar((*string)(n), "on", "", "send the command to `NODE` (default: the node on this machine)")
+}
+
+// nodeOrLocal returns the chosen node. If that is empty, it returns the only node on this machine.
+func (c *client) nodeOrLocal(chosen node.Name) (node.Name, error) {
+	const hint = "choose a node with --on NODE"
+	switch {
+	case chosen != "":
+		return chosen, nil
+	case len(c.local) == 0:
+		return "", usage(title(c.command), "no node of cluster %q runs on this machine as this user", c.cluster).withHint(hint)
+	case len(c.local) == 1:
+		return c.local[0], nil
+	}
+	return "", usage(title(c.command), "several nodes run on this machine: %s", status.Join(c.local, ", ")).withHint(hint)
 }

@@ -17,7 +17,8 @@ import (
 )
 
 func newConfigApply() *cobra.Command {
-	var f requestFlags
+	var t target
+	var on node.Name
 	cmd := &cobra.Command{
 		Use:         "apply FILE…",
 		Annotations: changes(access.Admin),
@@ -42,7 +43,7 @@ Stop an app before you remove it or its nodes. This command never changes the vo
   regent config apply cluster.yaml apps.yaml --json`,
 		RunE: func(cmd *cobra.Command, files []string) error {
 			cfg, err := loadFiles(cmd.Context(), files)
-			if err := cmp.Or(err, checkFlag("--on", f.node, node.Parse)); err != nil {
+			if err := cmp.Or(err, checkFlag("--on", on, node.Parse)); err != nil {
 				return err
 			}
 			if err := manager.CheckSpecs(cfg.Specs); err != nil {
@@ -51,13 +52,14 @@ Stop an app before you remove it or its nodes. This command never changes the vo
 			if len(cfg.Specs) == 0 {
 				return usage("config apply", "%s has no distributed apps", strings.Join(files, " and "))
 			}
-			return f.runWithStatus(func(ctx context.Context, c *client, doc *status.Document) error {
-				return c.applyConfig(ctx, doc, f.node, cfg)
+			return t.runWithStatus(func(ctx context.Context, c *client, doc *status.Document) error {
+				return c.applyConfig(ctx, doc, on, cfg)
 			})
 		},
 	}
 	addJSONFlag(cmd)
-	f.bind(cmd)
+	addOnFlag(cmd, &on)
+	t.bind(cmd)
 	return cmd
 }
 

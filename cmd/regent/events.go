@@ -49,7 +49,7 @@ be missing.`,
 				if follow {
 					return c.followEvents(ctx, filter, last, func(e audit.Event) error { return printResult(cmd, e, eventLine(e)+"\n") })
 				}
-				events, missing, err := c.endOfHistory(ctx, filter, last)
+				events, missing, err := c.history(ctx, filter, last)
 				if err != nil {
 					return err
 				}

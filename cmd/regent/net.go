@@ -1,7 +1,7 @@
 package main
 
 import (
-	"fmt"
+	"context"
 
 	"github.com/spf13/cobra"
 
@@ -33,7 +33,8 @@ reason "noconnection". The next message connects the nodes again.`),
 }
 
 func newNetSubcommand(verb, done, short, long string) *cobra.Command {
-	var f requestFlags
+	var t target
+	var on node.Name
 	cmd := &cobra.Command{
 		Use:         verb + " NODE",
 		Annotations: changes(access.Admin),
@@ -45,9 +46,21 @@ func newNetSubcommand(verb, done, short, long string) *cobra.Command {
 			if err != nil {
 				return withHelp(cmd, usage(title(cmd), "%w", err))
 			}
-			return f.send(service.Request{Verb: verb, Node: n}, fmt.Sprintf("%s %s", n, done))
+			if err := checkFlag("--on", on, node.Parse); err != nil {
+				return err
+			}
+			return t.run(forRequests, func(ctx context.Context, c *client) (err error) {
+				if on, err = c.nodeOrLocal(on); err != nil {
+					return err
+				}
+				if err := c.ask(ctx, on, service.Request{Verb: verb, Node: n}, nil); err != nil {
+					return err
+				}
+				return printf(cmd, "%s %s %s\n", n, done, on)
+			})
 		},
 	}
-	f.bind(cmd)
+	addOnFlag(cmd, &on)
+	t.bind(cmd)
 	return cmd
 }

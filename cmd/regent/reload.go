@@ -25,7 +25,8 @@ import (
 )
 
 type reloadFlags struct {
-	requestFlags
+	target
+	node        node.Name // --on; empty: the node on this machine
 	all, dryRun bool
 }
 
@@ -66,6 +67,7 @@ file has an error.`,
 	cmd.Flags().BoolVar(&f.all, "all", false, "reload all nodes that are up")
 	cmd.Flags().BoolP("yes", "y", false, "restart apps and stop units without asking")
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "only show the difference")
+	addOnFlag(cmd, &f.node)
 	markFlagsExclusive(cmd, "on", "all")
 	f.bind(cmd)
 	return cmd

@@ -9,6 +9,7 @@ import (
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/status"
 )
 
 func (c *client) storeOptions() kv.Options {
@@ -28,13 +29,8 @@ func (c *client) withStore(ctx context.Context, use func(context.Context, *kv.St
 }
 
 // history reads the events in the order in which they were written. Without a quorum it reads the nodes' own
-// files, and says what may be missing. The events may contain repeats.
-func (c *client) history(ctx context.Context, f kv.EventFilter) ([]audit.Event, *audit.Missing, error) {
-	return c.endOfHistory(ctx, f, allEvents)
-}
-
-// endOfHistory is like history, but may leave out all events except the last.
-func (c *client) endOfHistory(ctx context.Context, f kv.EventFilter, last lastEvents) (events []audit.Event, _ *audit.Missing, _ error) {
+// files, and says what may be missing. The events may contain repeats. Those before the last may be left out.
+func (c *client) history(ctx context.Context, f kv.EventFilter, last lastEvents) (events []audit.Event, _ *audit.Missing, _ error) {
 	err := c.unlessNoQuorum(ctx, func(ctx context.Context) (err error) {
 		events, err = c.storedHistory(ctx, f, last)
 		return err
@@ -65,7 +61,7 @@ func (c *client) storedHistory(ctx context.Context, f kv.EventFilter, last lastE
 
 // historyByTime is like history, but returns the events as people read them: see audit.Timeline.
 func (c *client) historyByTime(ctx context.Context, f kv.EventFilter) ([]audit.Event, *audit.Missing, error) {
-	events, missing, err := c.history(ctx, f)
+	events, missing, err := c.history(ctx, f, allEvents)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -88,4 +84,36 @@ func (c *client) retry(ctx context.Context, try func(context.Context) error) err
 
 func unavailable(err error) bool {
 	return errors.Is(err, kv.ErrNoAnswer) || errors.Is(err, kv.ErrNoQuorum) || errors.Is(err, kv.ErrDisconnected)
+}
+
+// What do the commands that read the store do without a quorum? They notice it at once, and read the
+// history from the files of the nodes that answer.
+
+// noQuorumError has the status of a node that has no quorum.
+type noQuorumError struct{ doc *status.Document }
+
+func (e noQuorumError) Error() string { return e.doc.Quorum.Problem() }
+
+// unlessNoQuorum calls use(), which reads the store. If a node says that the quorum is lost, it ends use()
+// and returns an error with a noQuorumError.
+func (c *client) unlessNoQuorum(ctx context.Context, use func(context.Context) error) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	go func() {
+		if doc := c.orders.AwaitQuorumLoss(ctx); doc != nil {
+			cancel(noQuorumError{doc})
+		}
+	}()
+	err := use(ctx)
+	if lost, ok := errors.AsType[noQuorumError](context.Cause(ctx)); ok && err != nil {
+		return &ExitError{Code: exitNoCluster, What: title(c.command), Err: lost}
+	}
+	return err
+}
+
+// warnMissing says on standard error what the history lacks. missing may be nil.
+func (c *client) warnMissing(missing *audit.Missing) {
+	if missing != nil {
+		printError(c.command.ErrOrStderr(), "warning: "+missing.Text, "to see how to bring the quorum back, run: regent status")
+	}
 }

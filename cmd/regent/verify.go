@@ -67,7 +67,7 @@ To check a file, run "regent config check". To prove the standbys, run "regent r
 
 // checkHistory reads the history and the old revisions of the records, and checks them.
 func (c *client) checkHistory(ctx context.Context, since days, skew time.Duration) (audit.Report, *audit.Missing, error) {
-	events, missing, err := c.history(ctx, kv.EventFilter{Since: since.ago()})
+	events, missing, err := c.history(ctx, kv.EventFilter{Since: since.ago()}, allEvents)
 	if err != nil {
 		return audit.Report{}, nil, err
 	}

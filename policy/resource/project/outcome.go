@@ -10,6 +10,7 @@ const (
 	exitIll    = 252
 )
 
+// ErrGrace means that a container was killed while the project stopped.
 var ErrGrace = errors.New("a container has not stopped within its stop_grace_period")
 
 // Outcome says how the work of a stand-in has ended.

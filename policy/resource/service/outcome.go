@@ -8,10 +8,10 @@ import (
 // ErrKilled means that a unit was killed while systemd stopped it.
 var ErrKilled = errors.New("the unit has not stopped within its TimeoutStopSec, or somebody has sent SIGKILL")
 
-var (
-	ErrWorkers    = errors.New("the unit's stop has left processes (KillMode), and they have ignored SIGTERM")
-	errNotStopped = errors.New("systemd has refused to stop the unit, or does not answer")
-)
+// ErrWorkers means that processes of a unit have outlasted its stop.
+var ErrWorkers = errors.New("the unit's stop has left processes (KillMode), and they have ignored SIGTERM")
+
+var errNotStopped = errors.New("systemd has refused to stop the unit, or does not answer")
 
 // The exit codes of a stand-in after SIGTERM, if the unit has not stopped by itself.
 const (

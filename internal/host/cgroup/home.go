@@ -1,5 +1,7 @@
 package cgroup
 
+// In which cgroup was this process started, and how does it make room there for limits?
+
 import (
 	"cmp"
 	"os"
@@ -8,8 +10,6 @@ import (
 
 	"github.com/regent/regent/internal/host/procinfo"
 )
-
-// In which cgroup was this process started, and how does it make room there for limits?
 
 // LeafName is the child of Home for this process itself. See MakeRoomFor.
 const LeafName = "regent-node"

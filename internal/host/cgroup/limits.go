@@ -1,5 +1,9 @@
 package cgroup
 
+// How are memory, processors and tasks limited? Each has a controller in the kernel. A controller
+// is either in the one tree of cgroups version 2, or in a tree of version 1. In each tree the processes
+// get a cgroup with the same name, below the cgroup in which this process was started.
+
 import (
 	"errors"
 	"fmt"
@@ -12,10 +16,6 @@ import (
 
 	"github.com/regent/regent/internal/host/procinfo"
 )
-
-// How are memory, processors and tasks limited? Each has a controller in the kernel. A controller
-// is either in the one tree of cgroups version 2, or in a tree of version 1. In each tree the processes
-// get a cgroup with the same name, below the cgroup in which this process was started.
 
 // Controller is the kernel's name for what enforces one kind of limit.
 type Controller string

@@ -1,5 +1,7 @@
 package samehost
 
+// Which cgroups has a node? Each run of a node has one, with a numbered child for each instance.
+
 import (
 	"errors"
 	"fmt"
@@ -12,8 +14,6 @@ import (
 	"github.com/regent/regent/internal/host/logins"
 	"github.com/regent/regent/policy"
 )
-
-// Which cgroups has a node? Each run of a node has one, with a numbered child for each instance.
 
 const cgroupPrefix = "regent-"
 

@@ -1,13 +1,13 @@
 package apps
 
+// What have earlier releases left?
+
 import (
 	"context"
 
 	"github.com/regent/regent/manager/internal/resource/systemd"
 	"github.com/regent/regent/manager/local"
 )
-
-// What have earlier releases left?
 
 // renewGates lets the gates of apps that have left under an earlier version explain themselves. The others have a keeper.
 func (r *Reloader) renewGates(ctx context.Context) {

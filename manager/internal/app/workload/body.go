@@ -10,7 +10,6 @@ import (
 	"github.com/regent/regent/manager/internal/resource/compose"
 	systemdunit "github.com/regent/regent/manager/internal/resource/unit"
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/resource/service"
 )
 
@@ -60,13 +59,6 @@ func (b inGo) runner(s *site) run.Runner {
 	r.Handovers = s.Handovers
 	if s.Logins != nil && !b.NoLogin {
 		r.Prepare = s.Logins.ForGo
-	}
-	if b.Overlap {
-		s.Log.Warn(config.OverlapWarning)
-		r.Overlap = func(err error) {
-			s.Log.Warn("the takeover has failed, perhaps because the app asks its predecessor, which has stopped. The app starts again, as in a failover",
-				"err", err, "hint", "pass the state with the method HandOver: see docs/embed.md")
-		}
 	}
 	return r
 }

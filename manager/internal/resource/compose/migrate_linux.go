@@ -1,5 +1,7 @@
 package compose
 
+// What have earlier releases left?
+
 import (
 	"context"
 	"slices"
@@ -9,8 +11,6 @@ import (
 	"github.com/regent/regent/internal/host/disk"
 	"github.com/regent/regent/manager/internal/resource/systemd"
 )
-
-// What have earlier releases left?
 
 // noteVolumes gives a ledger to the containers that an older regent has made. Create keeps the ledger from then on.
 func (k *keeping) noteVolumes(ctx context.Context) error {

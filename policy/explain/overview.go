@@ -323,7 +323,7 @@ func (r Row) groupTitle(by string) string {
 // Changes reports whether the status will soon change by itself.
 func Changes(d *status.Document) bool {
 	return !d.Quorum.OK || slices.ContainsFunc(d.Apps, func(a status.App) bool {
-		return a.NextAttempt != 0 || slices.Contains([]status.AppState{status.AppStarting, status.AppStopping, status.AppFailingOver, status.AppFrozen}, a.State)
+		return a.NextAttempt != 0 || isChanging(&a) || a.State == status.AppFrozen
 	})
 }
 
@@ -347,4 +347,30 @@ func IfLost(d *status.Document, n node.Name) string {
 		return moves
 	}
 	return "no app would move"
+}
+
+// The check lists everything, for a log or a ticket. The banner of the page has little room, so it names each trouble once.
+
+// condense lets apps that have the same trouble share the line of the first one, unless each has its own way out.
+func condense(troubles trouble.List) (lines []string) {
+	var shown trouble.List
+	index, apps := map[string]int{}, map[int][]policy.App{}
+	for _, t := range troubles.Essential() {
+		same := t.Sentence()
+		if t.Advice == toLearnMore(t.App) {
+			same = t.Brief()
+		}
+		if _, seen := index[same]; !seen {
+			index[same] = len(shown)
+			shown = append(shown, t)
+		}
+		apps[index[same]] = append(apps[index[same]], t.App)
+	}
+	for i, t := range shown {
+		if len(apps[i]) > 1 {
+			t.Text = status.ListOf(apps[i]) + ": " + t.Brief()
+		}
+		lines = append(lines, t.Sentence())
+	}
+	return lines
 }

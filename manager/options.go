@@ -65,8 +65,6 @@ type Options struct {
 	Logger *slog.Logger // nil: slog.Default(). If it blocks, the node runs on, and may drop lines
 
 	unstable.Settings // not for users
-
-	NewCluster bool // SHIM
 }
 
 // StartRequest is an app to start. See StartApp.

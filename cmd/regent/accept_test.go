@@ -244,7 +244,7 @@ func TestAReloadKeepsTheAppIfItsNewDirectoryWouldBeRefused(t *testing.T) {
 		s.check(err)
 		reload := func(applies bool, words string) {
 			s.t.Helper()
-			changes, err := s.Nodes["n1@h"].Reload(s.Context(), wider)
+			changes, err := s.Nodes["n1@h"].Unstable().Reload(s.Context(), wider)
 			if err != nil || len(changes) != 1 || changes[0].Effect.Applies() != applies || !strings.Contains(changes[0].Advice, words) {
 				s.t.Fatalf("got %+v, %v", changes, err)
 			}

@@ -17,7 +17,7 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/internal/async"
-	"github.com/regent/regent/manager"
+	"github.com/regent/regent/manager/unstable"
 	"github.com/regent/regent/policy/applying"
 	"github.com/regent/regent/policy/applying/rollout"
 	"github.com/regent/regent/policy/config"
@@ -37,7 +37,7 @@ type courier struct {
 
 // applyFile checks the file on all nodes, installs it, and applies it.
 func (f *applyFlags) applyFile(name string) error {
-	file, err := runInterruptibly(f.command.Context(), func() ([]byte, error) { return manager.ReadConfigFile(name) })
+	file, err := runInterruptibly(f.command.Context(), func() ([]byte, error) { return unstable.ReadConfigFile(name) })
 	switch {
 	case err != nil:
 		return usage("apply", "%w", err)

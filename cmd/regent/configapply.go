@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/regent/regent/bus/service"
-	"github.com/regent/regent/manager"
+	"github.com/regent/regent/manager/unstable"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
@@ -46,7 +46,7 @@ Stop an app before you remove it or its nodes. This command never changes the vo
 			if err := cmp.Or(err, checkFlag("--on", on, node.Parse)); err != nil {
 				return err
 			}
-			if err := manager.CheckSpecs(cfg.Specs); err != nil {
+			if err := unstable.CheckSpecs(cfg.Specs); err != nil {
 				return usage("config apply", "%w", err)
 			}
 			if len(cfg.Specs) == 0 {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/service"
-	"github.com/regent/regent/manager"
+	"github.com/regent/regent/manager/unstable"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -155,7 +155,7 @@ func (r *rotation) stepAll(ctx context.Context, nodes []node.Name, step int) err
 	err := joinErrors(errs)
 	if e, ok := errors.AsType[*ExitError](err); ok && e.Hint == "" {
 		e.Hint = "repair the node and run the command again. Until then both cookies are accepted"
-		if errors.Is(err, manager.ErrCookieKey) {
+		if errors.Is(err, unstable.ErrCookieKey) {
 			e.Hint = "add the new cookie's key to all NATS servers, reload them, and run this command again. " +
 				"To print the key, run: regent cookie creds --stanza --cookie-file " + r.file + nextSuffix
 		}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/manager/unstable"
 	"github.com/regent/regent/policy/config"
 )
 
@@ -62,7 +63,7 @@ func (f *nodeFlags) reloadOnHangup(ctx context.Context, n *manager.Node, hangups
 			// Don't wait for the restarts: the next signal may bring the fix for an app that hangs in its start.
 			noWait, cancel := context.WithCancel(ctx)
 			cancel()
-			_, err = n.Reload(noWait, c)
+			_, err = n.Unstable().Reload(noWait, c)
 		}
 		if err != nil && ctx.Err() == nil && !errors.Is(err, context.Canceled) && !errors.Is(err, manager.ErrStartFailed) {
 			f.Logger.Error("reload: nothing was changed", "err", err, "hint", "fix the file, and reload again")
@@ -79,7 +80,7 @@ func (f *nodeFlags) rereader(hosts map[string]string) func() (*config.Config, er
 		if isSpecialFile(path) {
 			return nil, fmt.Errorf("%s is not a regular file", path)
 		}
-		return manager.ReadConfigFile(path)
+		return unstable.ReadConfigFile(path)
 	}
 	return func() (*config.Config, error) {
 		c, err := config.LoadWithZones(read, time.LoadLocation, f.config, f.params)

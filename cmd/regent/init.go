@@ -22,7 +22,7 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/cmd/regent/internal/doctor"
 	"github.com/regent/regent/cmd/regent/internal/nodefile"
-	"github.com/regent/regent/manager"
+	"github.com/regent/regent/manager/unstable"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -43,7 +43,7 @@ command keeps it, and joins the machines that have the same cookie.
 If FILE has the key "nats", the first run prints what the servers need. Add that, and run it again.`,
 		Example: `  regent init cluster.yaml`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			file, err := runInterruptibly(cmd.Context(), func() ([]byte, error) { return manager.ReadConfigFile(args[0]) })
+			file, err := runInterruptibly(cmd.Context(), func() ([]byte, error) { return unstable.ReadConfigFile(args[0]) })
 			if err != nil {
 				return usage("init", "%w", err)
 			}
@@ -131,7 +131,7 @@ func (s *setup) load(name string, file []byte, inUse bool) (err error) {
 	}
 	var c configCheck
 	c.checkSingleFile(name, s.config)
-	for _, r := range manager.RefusedApps(s.config) {
+	for _, r := range unstable.RefusedApps(s.config) {
 		c.add(name, inUse, r.Diagnostic)
 	}
 	if fmt.Fprint(s.command.ErrOrStderr(), c.String()); c.errors > 0 {

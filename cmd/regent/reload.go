@@ -15,7 +15,7 @@ import (
 
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/internal/async"
-	"github.com/regent/regent/manager"
+	"github.com/regent/regent/manager/unstable"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/config"
@@ -228,7 +228,7 @@ func (p *nodePlan) readDetails() {
 		return
 	}
 	var details service.ReloadReply
-	if body, err := manager.ReadConfigFile(p.Details); err == nil && json.Unmarshal(body, &details) == nil && details.Plan == p.Plan {
+	if body, err := unstable.ReadConfigFile(p.Details); err == nil && json.Unmarshal(body, &details) == nil && details.Plan == p.Plan {
 		p.Changes, p.Errors, p.Boot, p.detailed = details.Changes, details.Errors, details.Boot, true
 	}
 }

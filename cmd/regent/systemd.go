@@ -80,7 +80,7 @@ func extendStop(ctx context.Context, stopsApps func() bool) {
 
 // describeNode returns the line for "systemctl status". It asks the store only if the node has no lease.
 func describeNode(ctx context.Context, n *manager.Node) string {
-	view := n.View()
+	view := n.Unstable().View()
 	if view.Session == "" {
 		doc, err := n.Status(ctx)
 		if err != nil {

@@ -205,7 +205,6 @@ type App struct {
 	DatabaseCopies DatabaseCopies
 
 	CrashLoopGiven bool // a file sets "on_crash_loop", which overrides the default of the app's type
-	Overlap        bool // SHIM: never set
 
 	StopTimeoutGiven bool // the app is a unit, and a file sets "stop.timeout"
 	RestartGiven     bool // the app has a health check, and a file sets "restart" to its defaults
@@ -364,6 +363,3 @@ func takeoverMode(a *App) field {
 		}
 	})
 }
-
-// SHIM
-const OverlapWarning = ""

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/manager/unstable"
 	"github.com/regent/regent/tests/internal/rig"
 	"github.com/regent/regent/tests/kit/wait"
 )
@@ -56,7 +57,7 @@ func (c *counter) Stop(ctx context.Context) ([]byte, error) {
 	for _, dir := range []string{"data", "restored"} {
 		inherited := make(heir, 10)
 		n, err := manager.New(manager.Options{
-			Name: "node1@lxw", Config: config, Cookie: rig.Cookie(t, s.Read("cookie")), DataDir: s.File(dir), Shared: true, NewCluster: dir == "restored",
+			Name: "node1@lxw", Config: config, Cookie: rig.Cookie(t, s.Read("cookie")), DataDir: s.File(dir), Shared: true, Settings: unstable.Settings{NewCluster: dir == "restored"},
 			Apps:   map[string]func() manager.Application{"counter": func() manager.Application { return inherited }},
 			Logger: slog.New(slog.DiscardHandler),
 		})

@@ -4,7 +4,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/regent/regent/manager"
+	"github.com/regent/regent/manager/unstable"
 	"github.com/regent/regent/policy/checkup"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
@@ -45,7 +45,7 @@ func Programs(c *config.Config, self node.Name, running *checkup.Machine) (check
 		if spec, distributed := c.Spec(app.Name); distributed && self != "" && !slices.Contains(spec.Nodes(), self) {
 			continue
 		}
-		for _, p := range manager.ExamineApp(c, app.Name) {
+		for _, p := range unstable.ExamineApp(c, app.Name) {
 			sameForNode := p.Fault != checkup.NotPermitted && (filepath.IsAbs(p.Name) || p.Key == "floating_ip")
 			if running != nil && (!sameForNode || slices.Contains(running.Programs, p)) {
 				continue

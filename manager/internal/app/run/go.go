@@ -40,8 +40,6 @@ type Go struct {
 	Abort func(reason error)
 	// Handovers carries the state between the instances of a distributed app. It may be nil.
 	Handovers Handovers
-	// SHIM: nothing reads Overlap.
-	Overlap func(failure error)
 }
 
 // Handovers carries the state of a Predecessor to the instance of the next epoch.

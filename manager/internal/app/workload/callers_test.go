@@ -20,6 +20,7 @@ import (
 	"github.com/regent/regent/manager/internal/app/run"
 	"github.com/regent/regent/manager/internal/app/workload"
 	"github.com/regent/regent/manager/managertest"
+	"github.com/regent/regent/manager/unstable"
 	"github.com/regent/regent/policy/checkup"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/explain"
@@ -74,7 +75,7 @@ func newPair(t *testing.T) *pair {
 		return run.Func(func(ctx context.Context, _ run.Start) error { <-ctx.Done(); return nil })
 	}
 	p.opts = manager.Options{
-		Config: p.config(""), Cookie: cookie, Shared: true, NewCluster: true, Logger: managertest.Logger(t),
+		Config: p.config(""), Cookie: cookie, Shared: true, Settings: unstable.Settings{NewCluster: true}, Logger: managertest.Logger(t),
 		Apps: map[string]func() run.Application{"web": web}, Start: []manager.StartRequest{{App: "web"}},
 	}
 	p.worse = p.boot("worse@localhost")
@@ -112,7 +113,7 @@ func (p *pair) boot(name string) *manager.Node {
 func (p *pair) await(what string, done func(status.App) bool) {
 	p.t.Helper()
 	wait.Seeing(p.t, what, func() (string, bool) {
-		apps := p.worse.View().Apps
+		apps := p.worse.Unstable().View().Apps
 		return fmt.Sprintf("%+v", apps), slices.ContainsFunc(apps, done)
 	})
 }
@@ -126,14 +127,14 @@ func (p *pair) awaitFit(owner *manager.Node) {
 
 // ask sends a request to "worse", as the command regent does.
 func (p *pair) ask(r service.Request, reply any) error {
-	authority, err := cred.Derive(p.opts.Cookie, manager.DefaultCluster)
+	authority, err := cred.Derive(p.opts.Cookie, unstable.DefaultCluster)
 	p.must(err)
 	login, err := authority.Access(cred.Cluster).Options("test")
 	p.must(err)
 	conn, err := nats.Connect("tls://"+p.ports[0], append(login, nats.Timeout(time.Minute))...)
 	p.must(err)
 	defer conn.Close()
-	return service.Client{Conn: conn, Cluster: manager.DefaultCluster}.Call(p.t.Context(), p.worse.Name(), r, reply)
+	return service.Client{Conn: conn, Cluster: unstable.DefaultCluster}.Call(p.t.Context(), p.worse.Name(), r, reply)
 }
 
 func namesDongle(answer any) bool {
@@ -149,12 +150,12 @@ func TestNewResourceReachesEverybodyWhoAsks(t *testing.T) {
 	if err := p.ask(service.Request{Verb: service.VerbRestart, App: "web"}, nil); !namesDongle(err) {
 		t.Errorf("restart: %v", err)
 	}
-	if changes, err := p.worse.Reload(t.Context(), p.config("stop: {timeout: 7s}")); len(changes) != 1 || !namesDongle(changes[0].Detail) {
+	if changes, err := p.worse.Unstable().Reload(t.Context(), p.config("stop: {timeout: 7s}")); len(changes) != 1 || !namesDongle(changes[0].Detail) {
 		t.Errorf("reload: %+v, %v", changes, err)
 	}
 	var m checkup.Machine
 	p.must(p.ask(service.Request{Verb: service.VerbStatus, Examine: service.ExamineMachine}, &m))
-	if withoutNode := manager.ExamineApp(p.opts.Config, "web"); !namesDongle(m.Programs) || !namesDongle(withoutNode) {
+	if withoutNode := unstable.ExamineApp(p.opts.Config, "web"); !namesDongle(m.Programs) || !namesDongle(withoutNode) {
 		t.Errorf("doctor: %v, and without a node: %v", m.Programs, withoutNode)
 	}
 

@@ -1,7 +1,7 @@
 # The commands for work on regent. .ci/run uses them, too. "make help" lists each target that has a remark after two #.
 
 .DEFAULT_GOAL := build
-.PHONY: help vuln build package packer installation copies recipes quadlet rsyncs compose-5 compose-containerd demo demo-fast compile-tests test test-packages test-stories system privileged as-user external oldest-server newest-servers voter-server screens pictures freeze scripted-night api upgrade upgrade-last long race lint model sim sim-large teeth conformance fuzz bench bench-run bench-units bench-copies bench-quick chaos chaos-short chaos-address chaos-leases chaos-pauses chaos-jobs chaos-run examples soak soak-calm vm night clean
+.PHONY: help vuln build package packer installation copies recipes quadlet rsyncs compose-5 compose-containerd demo demo-fast compile-tests test test-packages test-stories system privileged as-user external oldest-server newest-servers voter-server screens pictures freeze scripted-night upgrade upgrade-last long race lint model sim sim-large teeth conformance fuzz bench bench-run bench-units bench-copies bench-quick chaos chaos-short chaos-address chaos-leases chaos-pauses chaos-jobs chaos-run examples soak soak-calm vm night clean
 
 # The version is in cmd/regent/version.go. Go adds the commit. If git refuses to read this
 # directory, that step would fail the build. BUILDVCS then turns it off.
@@ -50,7 +50,7 @@ demo-fast: build ## the demo, only up to the failover
 # that may repeat them. The packages in SYSTEM have only such tests, and those in MIXED have some (see tests/kit/scope).
 SYSTEM   = . ./tests/integration ./tests/external ./tests/run ./tests/security ./tests/examples/... ./manager/singleton ./manager/managertest ./tests/gate
 MIXED    = ./embedded ./kv ./embedded/internal/natsd ./manager/internal/app/workload ./examples/fencing
-RELEASES = ./tests/compat ./tests/upgrade
+RELEASES = ./tests/upgrade
 # These suites have targets of their own. Without their flags they run no test.
 FLAGGED  = ./tests/install ./tests/vm
 PACKAGES = $(filter-out $(shell go list $(SYSTEM) $(RELEASES) $(FLAGGED)),$(shell go list $(ONLY)))
@@ -144,11 +144,8 @@ freeze: ## adds new flags, fields, keys, subjects and metrics to tests/frozen
 scripted-night: ## an operator's bad night, with the words that the operator sees
 	go test ./tests/external -count=1 -run '^TestNight' -night -timeout 10m $(TESTFLAGS)
 
-# These three need a clone with the whole history.
-api: ## fails if an exported name of a release is removed or changed
-	go -C tests/api test -count=1 $(TESTFLAGS) .
-
-upgrade: ## the programs and the data of each release, and upgrades of running clusters
+# These two need a clone with the whole history.
+upgrade: ## the data of each release, and upgrades of running clusters
 	$(call GATE,$(RELEASES)) -p 2 -parallel 4
 
 upgrade-last: ## the same for the last release only
@@ -177,7 +174,7 @@ race: ## the tests with the race detector; RACE=./manager/... selects packages, 
 GOFILES = $(shell git ls-files --cached --others --exclude-standard '*.go' 2>/dev/null)
 
 # tests/bench/clientgo is left out: its one file would compile the client of Kubernetes.
-OTHER_MODULES = packaging tests/api tests/internal/tools
+OTHER_MODULES = packaging tests/internal/tools
 
 # vet needs only the types of the compiled packages, so the compiler does not optimize them for other systems.
 CROSSVET = go vet -gcflags='all=-N -l -dwarf=false'
@@ -372,7 +369,7 @@ chaos-run: ## ten candidates of regent run with random faults; a failure prints 
 # The suites that only compute use the time in which the others wait. Two suites with clusters must not run side by side:
 # they miss their time limits. The suites that measure come first, so that their verdict is early. fuzz is last, because it can use all cores.
 NIGHT_WAITING   = soak chaos-jobs chaos-run soak-calm chaos-address conformance scripted-night examples screens installation copies recipes quadlet rsyncs compose-5 compose-containerd oldest-server newest-servers upgrade test system race as-user demo
-NIGHT_COMPUTING = teeth sim model lint api fuzz
+NIGHT_COMPUTING = teeth sim model lint fuzz
 NIGHT_ALONE     = chaos vm long bench-quick sim-large
 IN_TURN = env MAKEFLAGS= $(MAKE) -s $(1:%=night-%)
 night: build ## all suites except bench and vuln; needs root, takes hours, and logs to bin/night

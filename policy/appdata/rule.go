@@ -72,9 +72,6 @@ func (r Record) lag(f Found) (lag time.Duration, ok bool) {
 // lastOn is part of each refusal that names the node with the data.
 const lastOn = "The current data was last on"
 
-// SHIM: only tests of the status use these.
-const UnwritableWords, WrongDataWords = "can't write a stamp into", lastOn
-
 // refusal returns why the app must not start on a directory, or nil.
 func (r Record) refusal(self node.Name, f Found) error {
 	last, known := r.Dirs[f.Name]

@@ -24,7 +24,6 @@ func TestPackagesSayWhetherTheyAreMeantForUsers(t *testing.T) {
 		text := strings.Join(strings.Fields(comments[pkg]), " ")
 		first := new(doc.Package).Synopsis(comments[pkg])
 		switch {
-		case strings.Contains(comments[pkg], "\n\nDeprecated: "):
 		case strings.Contains(text, yes) == strings.Contains(first, no):
 			t.Errorf("the comment of package %s must either say %q, or have %q in its first sentence", pkg, yes, no)
 		case strings.Contains(text, yes):

@@ -20,10 +20,10 @@ func TestTheStatusSteersNoData(t *testing.T) {
 		"manager/internal/app/standbys/settings.go", "policy/standby/verdict.go",
 		"tests/sim/copier.go", "tests/sim/copies.go", "tests/machinetest/copier_test.go",
 	}
-	waysToTheStatus := []string{"Status", "Statuses", "StatusFunc", "AwaitStatus", "View", "view", "reporter"}
+	waysToTheStatus := []string{"Status", "Statuses", "StatusFunc", "AwaitStatus", "View", "viewWithSettings", "reporter"}
 	// This field repeats the action. Besides the views, only commands may wait for a round.
 	users := map[string][]string{
-		"CopyRound": {filler, "policy/status/", "policy/explain/", "cmd/regent/", "manager/remote/", "manager/internal/app/standbys/rehearse.go"},
+		"CopyRound": {filler, "policy/status/", "policy/explain/", "manager/remote/", "manager/internal/app/standbys/rehearse.go"},
 	}
 	r := loaded(t)
 	for _, place := range handlers {
@@ -43,7 +43,8 @@ func TestTheStatusSteersNoData(t *testing.T) {
 				continue
 			}
 			name := selector.Sel.Name
-			isStatus := f.isIn(handlers...) && slices.Contains(waysToTheStatus, name)
+			isView := name == "view" && !f.isIn(storage) // there, a view shows files
+			isStatus := f.isIn(handlers...) && (isView || slices.Contains(waysToTheStatus, name))
 			isField := users[name] != nil && !f.isIn(users[name]...) && !f.test
 			if isStatus || isField {
 				t.Errorf("%v: %s only shows. Use appdata.Steering", r.fset.Position(n.Pos()), name)

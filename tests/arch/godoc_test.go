@@ -3,7 +3,6 @@ package arch
 import (
 	"go/ast"
 	"regexp"
-	"strings"
 	"testing"
 )
 
@@ -32,7 +31,7 @@ func TestGoDocShowsWhatAnAppImplementsAndGets(t *testing.T) {
 	for _, name := range []string{"Application", "Start", "PhaseStarter", "Includer", "PrepStopper", "Stopper", "Predecessor"} {
 		for _, m := range members[name].List {
 			shown := regexp.MustCompile(`(?m)^\t` + m.Names[0].Name + ` |\b` + m.Names[0].Name + `\(`)
-			if !shown.MatchString(comments[name]) && !strings.HasPrefix(m.Doc.Text(), "Deprecated: ") {
+			if !shown.MatchString(comments[name]) {
 				t.Errorf("the comment of manager.%s lacks %s", name, m.Names[0].Name)
 			}
 		}

@@ -25,7 +25,7 @@ var folders = []folder{
 	{"kv", "remembers: records and history in JetStream", []string{"policy/..."}},
 	{"embedded/...", "serves: a NATS server inside the binary", []string{"policy/node", "bus/cred"}},
 
-	{"manager/remote/...", "reads a cluster and gives it commands, as a client", []string{"policy/...", "bus/...", "kv"}},
+	{"manager/remote", "reads a cluster and gives it commands, as a client", []string{"policy/...", "bus/...", "kv"}},
 	{"manager/web", "serves the page in the browser, and a node's metrics", []string{"policy/...", "bus/service", "kv", "manager/remote"}},
 	{"manager/notify", "sends events to a webhook or a command", []string{"policy/...", "bus", "kv", "manager/remote"}},
 
@@ -52,10 +52,10 @@ var folders = []folder{
 	{storage, "stamps the data of apps, and keeps the standbys' copies of it", []string{"policy/...", "kv", app + "run", storage + "/..."}},
 
 	{node + "agent", "runs the protocol's state machine", []string{"policy/...", app + "run"}},
-	{node + "firstrelease", "continues with the data of the first release", []string{"policy", "kv", node + "agent"}},
+	{node + "migrate", "continues with the data of the first release", []string{"policy", "kv", node + "agent"}},
 	{node + "datadir", "keeps a node's data directory", []string{"policy/...", "embedded", node + "agent"}},
 	{node + "roster", "knows who the voters are", []string{"policy/...", "bus/...", "embedded", node + "agent", node + "datadir"}},
-	{node + "link", "connects a node to NATS and to the store", []string{"policy/...", "bus/...", "kv", "embedded", node + "agent", node + "firstrelease", node + "roster"}},
+	{node + "link", "connects a node to NATS and to the store", []string{"policy/...", "bus/...", "kv", "embedded", node + "agent", node + "migrate", node + "roster"}},
 	{node + "keys", "knows who may log in", []string{"policy/...", "bus/...", "kv", "embedded", app + "run", app + "osproc", node + "datadir", node + "link", samehost}},
 	{node + "voter", "runs the server of a voter, repairs its copy, and changes the voters", []string{"policy/...", "bus/...", "kv", "embedded", node + "..."}},
 
@@ -70,10 +70,10 @@ var folders = []folder{
 	{app + "standbys", "finds out whether a failover would work", []string{"policy/...", "bus/service", "kv", app + "workload", app + "apps", node + "agent", storage}},
 
 	{"manager/singleton/...", "runs one function or command at a time, without a node", []string{"policy/...", "bus/...", "kv", app + "run", fence + "wardenconn", samehost}},
-	{"manager/proc", "forwards to bus/proc, for old programs", []string{"policy/...", "bus/proc"}},
+	{"manager/unstable", "has what only regent's own commands need of a node", []string{"policy/...", "bus/...", "kv", "manager/web", app + "apps", app + "workload", node + "keys", node + "roster"}},
 	{"manager", "runs a node: joins all of the above", []string{"policy/...", "bus/...", "kv", "embedded", "manager/..."}},
 	{"manager/managertest", "runs a cluster inside the tests of users", []string{"policy/...", "bus/cred", "manager/..."}},
-	{".", "is the front door for Go programs: wraps manager", []string{"policy/...", "bus/cred", "manager"}},
+	{".", "is the front door for Go programs: wraps manager", []string{"policy/...", "bus/cred", "manager", "manager/unstable"}},
 	{"cmd/regent/...", "faces people", []string{"policy/...", "bus/...", "kv", "embedded", "manager/..."}},
 	{"packaging", "makes the packages", nil},
 }
@@ -101,11 +101,11 @@ var libraries = map[string][]string{
 	"github.com/coreos/go-systemd/v22/dbus":    {"manager/internal/resource/systemd", "manager/internal/resource/unit", "manager/internal/resource/compose"},
 	"github.com/godbus/dbus/v5":                {"manager/internal/resource/systemd"},
 	"github.com/google/uuid":                   {"kv", "manager/...", "cmd/regent"},
-	"golang.org/x/sync/singleflight":           {"manager/internal/resource/mount", "internal/host/procinfo"},
+	"golang.org/x/sync/singleflight":           {"manager/internal/resource/mount", app + "apps", "internal/host/procinfo"},
 	"golang.org/x/sync/errgroup":               {"kv", "manager/internal/resource/floatingip", "manager/internal/resource/unit"},
 	"github.com/klauspost/compress/s2":         {natsd + "/..."},
 	"github.com/minio/highwayhash":             {natsd + "/..."},
-	"github.com/nats-io/nats.go/...":           {".", "bus/...", "kv", "embedded", node + "firstrelease", node + "link", node + "keys", node + "voter", node + "roster", app + "apps", app + "handover", app + "standbys", fence + "guard", fence + "wardenconn", storage + "/...", "manager/remote", "manager/singleton/...", "cmd/regent/..."},
+	"github.com/nats-io/nats.go/...":           {".", "bus/...", "kv", "embedded", node + "migrate", node + "link", node + "keys", node + "voter", node + "roster", app + "apps", app + "handover", app + "standbys", fence + "guard", fence + "wardenconn", storage + "/...", "manager/remote", "manager/singleton/...", "cmd/regent/..."},
 	"github.com/nats-io/nats-server/v2/server": {"embedded", natsd},
 	"github.com/nats-io/jwt/v2":                {"bus/cred", "embedded"},
 	"github.com/nats-io/nkeys":                 {"bus/cred"},
@@ -116,6 +116,7 @@ var libraries = map[string][]string{
 	"golang.org/x/net/proxy":                   {"bus"},
 	"golang.org/x/sys/unix":                    {"internal/host/...", samehost, app + "osproc", app + "applog", fence + "warden", fence + "watchdog", "manager/singleton/foreground", "manager/internal/storage", "manager/internal/storage/dircopy", "manager/internal/resource/systemd", "manager/internal/resource/unit", "manager/internal/resource/compose", "manager/internal/resource/floatingip", "manager/internal/resource/mount", "manager/internal/node/link", "cmd/regent/..."},
 	"golang.org/x/time/rate":                   {"manager/internal/storage"},
+	"golang.org/x/text/...":                    {"policy/config/tree"},
 	"golang.org/x/term":                        {"cmd/regent"},
 
 	"github.com/google/nftables/...": {"manager/internal/resource/floatingip"},

@@ -51,7 +51,7 @@ var messages = map[string]string{
 	"reply to the step inspect":     "policy/standby/rehearsal Inspection",
 	"reply to the step connect":     "policy/standby/rehearsal Connections",
 	"reply to voters":               "policy/voters Report",
-	"function exec":                 "manager ExecRequest",
+	"function exec":                 "manager execRequest",
 	"function exec, reply":          "manager/internal/app/osproc Finished",
 	"function inbox, reply's entry": "bus/proc InboxEntry",
 

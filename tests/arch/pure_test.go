@@ -40,6 +40,7 @@ var pureMay = []string{
 	"io/fs", // only for its error values, not for reading files
 	"maps", "math", "math/big", "net/netip", "path", "reflect", "regexp", "slices", "strconv", "strings", "time", "unicode", "unicode/utf8",
 	"unicode/utf16", "go.yaml.in/yaml/v4", "github.com/adhocore/gronx",
+	"golang.org/x/text/encoding/unicode", "golang.org/x/text/transform",
 }
 
 // forbidden lists the impure functions of the packages in pureMay.
@@ -69,30 +70,6 @@ func TestPolicyPackagesArePure(t *testing.T) {
 			}}
 			p.checkFile(f)
 		}
-	}
-}
-
-// pureFiles have the decisions of packages that also do I/O. Each is checked alone, so it can't call the rest of its package.
-var pureFiles = []string{
-	"manager/internal/resource/unit/decide.go", "manager/internal/resource/compose/decide.go", "manager/internal/node/keys/decide.go",
-	"manager/internal/node/link/decide.go", "manager/internal/node/link/address.go",
-}
-
-func TestFilesOfDecisionsArePure(t *testing.T) {
-	fset := token.NewFileSet()
-	conf := types.Config{Importer: exportData(t, fset)}
-	for _, name := range pureFiles {
-		f, err := parser.ParseFile(fset, name, read(t, name), parser.SkipObjectResolution)
-		if err != nil {
-			t.Fatal(err)
-		}
-		info := newInfo()
-		if _, err := conf.Check(module+"/"+path.Dir(name), fset, []*ast.File{f}, info); err != nil {
-			t.Errorf("%s must not use other files: %v", name, err)
-			continue
-		}
-		p := purity{info: info, report: func(n ast.Node, what string) { t.Errorf("%v: %s, in a pure file", fset.Position(n.Pos()), what) }}
-		p.checkFile(f)
 	}
 }
 

@@ -23,14 +23,13 @@ import (
 
 // Data is what this node's own file says about the data of an app.
 type Data struct {
-	Dirs       []Dir
-	Paths      []string // those of the Dirs that are no volumes
-	IsJob      bool
-	Every      time.Duration // 0: regent keeps no copies
-	Bandwidth  int64         // in bytes per second; 0: no limit
-	Except     appdata.Except
-	Databases  config.DatabaseCopies
-	NumericIDs bool // SHIM: nothing reads it
+	Dirs      []Dir
+	Paths     []string // those of the Dirs that are no volumes
+	IsJob     bool
+	Every     time.Duration // 0: regent keeps no copies
+	Bandwidth int64         // in bytes per second; 0: no limit
+	Except    appdata.Except
+	Databases config.DatabaseCopies
 
 	Group     []policy.App  // the apps whose data is in one instant, in the same order for each of them. With Every, it has this one
 	PauseMax  time.Duration // for the whole group; 0: no instants

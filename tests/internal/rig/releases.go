@@ -3,8 +3,8 @@ package rig
 // Released is a version that users have.
 type Released struct{ Name, Commit string }
 
-// Releases lists all released versions, the oldest first. Add a line for each new one, also in the module
-// tests/api. Never change or remove a line.
+// Releases lists all released versions, the oldest first. Add a line for each new one.
+// Never change or remove a line.
 var Releases = []Released{
 	{"first", "64591512c298744bc7eb1028d882bac62a3cdd30"},
 	{"0.1.0", "6410a8deadd2c256e631d4c1bc53de6294982907"},

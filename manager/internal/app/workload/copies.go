@@ -60,7 +60,6 @@ func (w Workload) Copied() storage.Data {
 		Every: d.CopyEvery, Bandwidth: int64(d.CopyBandwidth), Databases: d.DatabaseCopies,
 		Group: group, PauseMax: pauseMax, InProcess: d.InGo != nil || d.GroupInGo,
 		HasPackagedUnit: d.Compose == "" && d.Unit != "" && systemdunit.IsPackaged(d.Unit),
-		NumericIDs:      d.Compose != "", // the users of a container are not those of its machine
 		Check:           d.checkCopied, KeepsNumbers: (&ownerRule{def: d}).keepsNumbers,
 	})
 }

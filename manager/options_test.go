@@ -13,6 +13,7 @@ import (
 	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/manager/internal/app/applog"
 	"github.com/regent/regent/manager/internal/app/apps"
+	"github.com/regent/regent/manager/internal/app/workload"
 	"github.com/regent/regent/manager/internal/fence/guard"
 	"github.com/regent/regent/manager/internal/node/roster"
 	"github.com/regent/regent/manager/unstable"
@@ -221,7 +222,7 @@ func TestAppsGetTheirSettingsAndRunners(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	all := apps.New(apps.Settings{Dirs: dirs, Guard: g, Log: n.log, Logs: &applog.Logs{Dir: t.TempDir(), Logger: n.log}}, n.opts.definitions())
+	all := apps.New("", workload.Host{Guard: g, Log: n.log, Logs: &applog.Logs{Dir: t.TempDir(), Logger: n.log}}, dirs, n.opts.definitions())
 	defer all.Close()
 	_, defs := all.First()
 	for name, want := range map[policy.App]bool{"myapp": true, "here": true, "other": false} {

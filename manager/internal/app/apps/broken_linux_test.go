@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/regent/regent/manager/internal/app/workload"
 	"github.com/regent/regent/manager/internal/fence/guard"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/machine"
@@ -25,7 +26,7 @@ func TestBrokenCommandsAreFoundAtBoot(t *testing.T) {
 		{"sh", "", full, "no space left"},
 	} {
 		// An app that is local in the file may be distributed in the running cluster.
-		a := &Runners{Settings: Settings{Guard: &guard.Guard{}, Dirs: &Dirs{data: tt.data}}, defs: Definitions{Config: &config.Config{Apps: []config.App{{Local: true, Command: []string{tt.program}, User: tt.user}}}}}
+		a := &Runners{Host: workload.Host{Guard: &guard.Guard{}}, Dirs: &Dirs{data: tt.data}, defs: Definitions{Config: &config.Config{Apps: []config.App{{Local: true, Command: []string{tt.program}, User: tt.user}}}}}
 		apps := make([]machine.AppConfig, 1)
 		a.markBroken(apps)
 		if got := apps[0].Broken; !strings.Contains(got, tt.want) || tt.want == "" && got != "" {

@@ -29,12 +29,12 @@ func (r *Reloader) WatchEligibility(ctx context.Context, cluster string) {
 			ctx, cancel := context.WithCancel(ctx)
 			checked, stop = wanted, func() { cancel(); checks.Wait() }
 			for _, app := range wanted {
-				w, host := workload.Of(r.Runners.definition(r.Agent.Config(), *app)), workload.Host{Guard: r.Runners.Guard, Pool: r.Runners.pool, Logs: r.Runners.Logs}
+				w := workload.Of(r.Runners.definition(r.Agent.Config(), *app))
 				checks.Go(func() {
 					for ctx.Err() == nil {
 						untilNext, round := r.rechecks.begin(ctx, app.Name)
 						report := func(err error) { r.Agent.Post(machine.EligibilityChecked{App: app.Name, Err: err, Round: round}) }
-						w.WatchEligibility(untilNext, host, run.Start{App: app.Name, Node: st.Node, Cluster: cluster}, report)
+						w.WatchEligibility(untilNext, r.Runners.Host, run.Start{App: app.Name, Node: st.Node, Cluster: cluster}, report)
 					}
 				})
 			}

@@ -4,31 +4,23 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"log/slog"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
-	"github.com/regent/regent/manager/internal/app/applog"
-	"github.com/regent/regent/manager/internal/app/handover"
 	"github.com/regent/regent/manager/internal/app/osproc"
 	"github.com/regent/regent/manager/internal/app/run"
 	"github.com/regent/regent/manager/internal/app/workload"
-	"github.com/regent/regent/manager/internal/fence/guard"
 	"github.com/regent/regent/manager/internal/node/agent"
-	"github.com/regent/regent/manager/internal/node/keys"
 	"github.com/regent/regent/manager/internal/resource/floatingip"
-	"github.com/regent/regent/manager/internal/storage"
 	"github.com/regent/regent/manager/local/samehost"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
-	"github.com/regent/regent/policy/trouble"
 	"github.com/regent/regent/policy/trouble/fault"
 )
 
@@ -107,31 +99,15 @@ func (a *Dirs) Close() {
 	}
 }
 
-// Settings are what Runners need.
-type Settings struct {
-	Owner     run.Owner
-	Self      node.Name
-	Dirs      *Dirs
-	Guard     *guard.Guard
-	Logins    *keys.AppLogins // nil with an external NATS: apps get no login
-	Logs      *applog.Logs
-	Handovers *handover.Carrier
-	Stamps    *storage.Stamper
-	Copies    *storage.Copies
-	Deadline  func() time.Duration // when the lease ends
-	Abort     func(app policy.App, reason error)
-	Remark    func(trouble.Trouble)
-	Log       *slog.Logger
-
-	WatchState func(workload.Definition, *run.Instance) (end func()) // see workload.Host
-}
-
 // Runners knows how to start each app of this node.
 type Runners struct {
-	Settings
+	workload.Host // without the directories, which a reload may change
+
+	Self node.Name
+	Dirs *Dirs
+
 	defs    Definitions // a reload replaces them
 	runners map[policy.App]run.Runner
-	pool    *osproc.Pool
 	units   map[string]keeper // see keepUnits
 
 	cleanups      map[policy.App]run.Cleanup
@@ -144,9 +120,10 @@ type Runners struct {
 	finders      sync.Map // policy.App → *workload.SettingsFinder
 }
 
-// New makes a runner for each app, and starts the pool of idle processes.
-func New(s Settings, defs Definitions) *Runners {
-	a := &Runners{Settings: s, defs: defs, pool: osproc.NewPool(0, s.Guard.Groups.Path(), s.Guard.Warden.NewCgroup)}
+// New makes a runner for each app, and starts the pool of idle processes. It sets the Host's Pool and its directories.
+func New(self node.Name, host workload.Host, dirs *Dirs, defs Definitions) *Runners {
+	host.Pool = osproc.NewPool(0, host.Guard.Groups.Path(), host.Guard.Warden.NewCgroup)
+	a := &Runners{Host: host, Self: self, Dirs: dirs, defs: defs}
 	a.runners, a.cleanups = map[policy.App]run.Runner{}, map[policy.App]run.Cleanup{}
 	floatingip.RemoveLeftovers()
 	a.makeRunners()
@@ -155,7 +132,7 @@ func New(s Settings, defs Definitions) *Runners {
 
 // Close ends the idle processes. Call it before you close the guard.
 func (a *Runners) Close() {
-	a.pool.Close()
+	a.Pool.Close()
 	for _, k := range a.units {
 		k.end()
 	}
@@ -182,11 +159,8 @@ func (a *Runners) describe() ([]machine.AppConfig, agent.Definitions) {
 // of a removed app stay, in case the app was started at the same moment.
 func (a *Runners) makeRunners() {
 	a.keepUnits()
-	host := workload.Host{
-		Owner: a.Owner, Guard: a.Guard, Pool: a.pool, Logins: a.Logins, Logs: a.Logs, Handovers: a.Handovers, Stamps: a.Stamps, Copies: a.Copies,
-		Deadline: a.Deadline, Abort: a.Abort, Remark: a.Remark, Log: a.Log, Files: a.Dirs.files, OtherFiles: a.Dirs.otherFiles,
-		WatchState: a.WatchState,
-	}
+	host := a.Host
+	host.Files, host.OtherFiles = a.Dirs.files, a.Dirs.otherFiles
 	a.runners, a.cleanups, a.cleanupErrors = maps.Clone(a.runners), maps.Clone(a.cleanups), map[policy.App]error{}
 	for _, app := range a.defs.All() {
 		if w := workload.Of(a.definition(a.defs.Config, app)); w.Defined() {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/regent/regent/manager/internal/app/workload"
 	"github.com/regent/regent/manager/internal/fence/guard"
 	"github.com/regent/regent/manager/internal/node/roster"
 	"github.com/regent/regent/policy/config"
@@ -20,7 +21,7 @@ func TestTheSurveyNamesAMissingRsyncButNoDatabase(t *testing.T) {
 		t.Fatal(err)
 	}
 	var r Reloader
-	r.Runners = &Runners{Settings: Settings{Dirs: &Dirs{}, Guard: &guard.Guard{}}}
+	r.Runners = &Runners{Host: workload.Host{Guard: &guard.Guard{}}, Dirs: &Dirs{}}
 	r.Roster = new(roster.Roster)
 	r.Roster.Self = "n@a"
 

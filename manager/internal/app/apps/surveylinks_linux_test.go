@@ -60,7 +60,7 @@ func TestTheSurveyNamesLinksOutOfTheData(t *testing.T) {
 	}
 	defer func() { _ = log.Close() }()
 	var r Reloader
-	r.Runners = &Runners{Settings: Settings{Dirs: &Dirs{}, Guard: &guard.Guard{}}}
+	r.Runners = &Runners{Host: workload.Host{Guard: &guard.Guard{}}, Dirs: &Dirs{}}
 	r.Roster = new(roster.Roster)
 	r.Roster.Self = "n@a"
 

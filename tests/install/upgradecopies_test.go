@@ -128,23 +128,22 @@ func TestUpgradeFromTheRsyncRecipe(t *testing.T) {
 	source := rig.Source(t, withRsyncRecipe)
 	deb, recipe := releasedDeb(t, source), readRsyncRecipe(t, source)
 
-	// Only the pause keeps the old standbys from taking the app.
-	t.Run("the owner first", func(t *testing.T) {
+	t.Run("on the best node", func(t *testing.T) {
 		c, files := startRsyncRecipe(t, deb, recipe)
-		c.leaveRsyncRecipe(t, files, c.a, c.all)
+		c.leaveRsyncRecipe(t, files, c.a)
 	})
 	// Without "takeover: never", a better node must still not start on its old copy.
-	t.Run("the owner last, after a move", func(t *testing.T) {
+	t.Run("after a move", func(t *testing.T) {
 		c, files := startRsyncRecipe(t, deb, recipe)
 		c.b.asRoot(t, recipe.moveToB)
 		c.runsOn(t, c.b)
 		c.awaitCalm(t)
-		c.leaveRsyncRecipe(t, files, c.b, []*machine{c.c, c.a, c.b})
+		c.leaveRsyncRecipe(t, files, c.b)
 	})
 }
 
-// leaveRsyncRecipe upgrades the machines in the given order, switches to copy_every, and moves the app.
-func (c *cluster) leaveRsyncRecipe(t *testing.T, files *uploader, owner *machine, order []*machine) {
+// leaveRsyncRecipe upgrades all machines at once, switches to copy_every, and moves the app.
+func (c *cluster) leaveRsyncRecipe(t *testing.T, files *uploader, owner *machine) {
 	p := (&page{machines: map[string]*machine{"a": c.a, "b": c.b, "c": c.c}}).from(t, "CHANGELOG.md", "Upgrade from the rsync recipe")
 	blocks := block.FindAllStringSubmatch(p.sections[0], -1)
 	followNextBlock := func() {
@@ -162,17 +161,18 @@ func (c *cluster) leaveRsyncRecipe(t *testing.T, files *uploader, owner *machine
 		files.serves(t, all)
 		t.Logf("%s: down for %v, has all %d uploads", step, gap, len(all))
 	}
+	standbys := slices.DeleteFunc(slices.Clone(c.all), func(m *machine) bool { return m == owner })
 	servesAllOn("0.4.0", owner)
 
 	c.a.despite(t, electing, "sudo regent backup before.json")
-	followNextBlock() // the pause
-	for _, m := range order {
-		if m != owner {
-			m.despite(t, electing, "sudo regent drain regent@"+m.name+" --reason upgrade")
-		}
-		m.upgrade(t)
-		servesAllOn("the upgrade of "+m.name, owner)
+	followNextBlock()                                         // the pause
+	for _, m := range append(slices.Clone(standbys), owner) { // a standby of 0.4.0 must not outlast the owner
+		m.asRoot(t, "systemctl stop regent")
 	}
+	for _, m := range c.all {
+		m.asRoot(t, installDeb+"regent_*.deb; systemctl start --no-block regent")
+	}
+	servesAllOn("the upgrade", owner)
 	followNextBlock() // the end of the pause
 	c.awaitCalm(t)
 	servesAllOn("the end of the pause", owner)
@@ -185,7 +185,6 @@ func (c *cluster) leaveRsyncRecipe(t *testing.T, files *uploader, owner *machine
 	c.awaitCopies(t, files)
 	servesAllOn("copy_every", owner)
 	equal(t, "the process of nginx", owner.run(t, "cat /run/nginx.pid"), process)
-	standbys := slices.DeleteFunc(slices.Clone(c.all), func(m *machine) bool { return m == owner })
 	for _, m := range standbys {
 		equal(t, "the pages on "+m.name, m.asRoot(t, "cd "+uploadsDir+"; grep -H . *.html"), "index.html:new")
 		equal(t, "what "+m.name+" has set aside", m.asRoot(t, "cd "+m.aside(t)[0]+"/files; grep -H . *"), "deleted.html:old\nindex.html:old")

@@ -12,25 +12,22 @@ import (
 	"github.com/regent/regent/tests/kit/wait"
 )
 
-// withoutInstants is 0.5.0. It has copy_every, but the files of its copies are from different moments.
-const withoutInstants = "4e9b9b723bf32635066b988478c0df0934ac33ae"
-
-// TestUpgradeUnderDatabases upgrades a cluster whose databases commit all the time. They move from the old version
-// to the new one, and back.
+// TestUpgradeUnderDatabases upgrades a cluster whose databases commit all the time. They move from the last release
+// to the new version, and back.
 func TestUpgradeUnderDatabases(t *testing.T) {
 	rig.Slow(t)
 	if !*enabled {
 		t.Skip("SKIPPED: needs root and the packages: make installation")
 	}
 	t.Parallel()
-	deb := releasedDeb(t, rig.Source(t, withoutInstants))
+	deb := releasedDeb(t, rig.Source(t, rig.Releases[len(rig.Releases)-1].Commit))
 	c := bootCluster(t, "")
 	c.ownDisks(t, "2G")
 	for _, m := range c.all {
 		m.run(t, "cat >old.deb", deb)
 	}
 	sqlite, postgres := sqliteBank("shop", "wal"), postgresBank(t)
-	sqlite.apps[0].keys += ", database_copies: wait" // 0.5.0 demands a choice
+	sqlite.apps[0].keys += ", database_copies: wait"
 	postgres.apps[0].keys += ", database_copies: use"
 	banks := []bank{sqlite, postgres}
 	c.runBanks(t, "old.deb", banks...)

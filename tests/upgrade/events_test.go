@@ -15,10 +15,10 @@ import (
 	"github.com/regent/regent/tests/internal/rig"
 )
 
-// Scripts read this output. 0.3.0 fetches, sorts and writes the events in another way.
-func TestEventsPrintAsIn030(t *testing.T) {
+// Scripts read this output.
+func TestEventsPrintAsInTheLastRelease(t *testing.T) {
 	t.Parallel()
-	old, h := rig.Release(t, rig.Releases[3].Commit), rig.NewHost(t)
+	old, h := rig.Release(t, lastRelease.Commit), rig.NewHost(t)
 	voter := h.Configure("c.yaml", "servers: [node1@lxw]\ndistributed: [{app: own, nodes: [node1@lxw]}]\napps: {own: {command: [lone]}}\n", "node1@lxw")["node1@lxw"]
 	h.Begin("node", "--sname", "node1@lxw", "--config", "c.yaml", "--data", "data", "--new-cluster")
 	h.Ready(map[string]string{"node1@lxw": voter})
@@ -45,7 +45,7 @@ func TestEventsPrintAsIn030(t *testing.T) {
 			}
 		}
 		if got != want || strings.Count(got, "\n") < least {
-			t.Errorf("regent events %s prints %d lines with %d bytes, and 0.3.0 %d with %d", flags, strings.Count(got, "\n"), len(got), strings.Count(want, "\n"), len(want))
+			t.Errorf("regent events %s prints %d lines with %d bytes, and the last release %d with %d", flags, strings.Count(got, "\n"), len(got), strings.Count(want, "\n"), len(want))
 		}
 	}
 }

@@ -98,14 +98,7 @@ func (v *voter) does(line, program string) {
 	switch {
 	case line == "regent undrain NODE":
 		wait.For(v.T, v.name+" answers", func() bool { return v.sees().Quorum.OK }) // as after systemctl restart
-		if v.Must("undrain", v.name); strings.Contains(v.Run("undrain", "--help").Out, "--no-wait") {
-			return
-		}
-		// An older version does not wait.
-		wait.For(v.T, "regent doctor at "+v.name+" says ok for nodes and copies", func() bool {
-			out := v.Run("doctor").Out
-			return strings.Contains(out, "ok       nodes:") && strings.Contains(out, "ok       copies:")
-		})
+		v.Must("undrain", v.name)
 	case strings.HasPrefix(line, "regent "):
 		v.Must(strings.Fields(line)[1:]...)
 	default:
@@ -139,6 +132,9 @@ func (r *rollout) settled() {
 // roll installs the given program on one host, following docs/maintenance.md.
 func (r *rollout) roll(v *voter, program string) {
 	r.t.Helper()
+	if r.newest == "" { // older nodes could not take that app
+		v.Must("drain", v.name, "--reason", "upgrade")
+	}
 	for _, line := range r.steps {
 		if line == "systemctl restart regent" {
 			r.restart(v)

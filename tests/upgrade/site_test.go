@@ -28,10 +28,19 @@ import (
 // first is the release that can't run beside a later one.
 var first = rig.Releases[0]
 
+// lastRelease is the only one whose nodes can run beside the present ones.
+var lastRelease = rig.Releases[len(rig.Releases)-1]
+
 // forEachRelease runs a test for each released version.
 func forEachRelease(t *testing.T, test func(*testing.T, rig.Released)) {
+	forEachReleaseSince(t, first.Name, test)
+}
+
+// forEachReleaseSince is for data that the named release has added.
+func forEachReleaseSince(t *testing.T, name string, test func(*testing.T, rig.Released)) {
 	t.Parallel()
-	for _, r := range rig.Releases {
+	i := slices.IndexFunc(rig.Releases, func(r rig.Released) bool { return r.Name == name })
+	for _, r := range rig.Releases[i:] {
 		t.Run(r.Name, func(t *testing.T) {
 			t.Parallel()
 			test(t, r)

@@ -14,12 +14,7 @@ import (
 
 func TestRolloutFromRelease(t *testing.T) {
 	t.Parallel()
-	for _, r := range rig.Releases[1:] { // the first release can't run beside a later one
-		t.Run(r.Name, func(t *testing.T) {
-			t.Parallel()
-			newRollout(t, rig.Release(t, r.Commit), rig.Regent(t)).play()
-		})
-	}
+	newRollout(t, rig.Release(t, lastRelease.Commit), rig.Regent(t)).play()
 }
 
 func TestRolloutToNewerVersion(t *testing.T) {

@@ -23,10 +23,10 @@ import (
 	"github.com/regent/regent/tests/kit/wait"
 )
 
-// The owner can't write to the store, and lives on pulses. Then a node of 0.1.0 boots, which can write.
-func TestReleaseWithoutWitnessesWaitsForPulses(t *testing.T) {
+// The owner can't write to the store, and lives on pulses. Then a node of the last release boots, which can write.
+func TestLastReleaseWaitsForPulses(t *testing.T) {
 	t.Parallel()
-	old := rig.Release(t, rig.Releases[1].Commit) // the build can take longer than pulses keep an app
+	old := rig.Release(t, lastRelease.Commit) // the build can take longer than pulses keep an app
 	const lease, owner, allowed, denied = 6 * time.Second, "node3@lxw", `deny: "none"`, `deny: "$KV.>"`
 	server := rig.StartServer(t, rig.JetStream+`authorization { users: [
 		{user: owner, password: x, permissions: {publish: {`+allowed+`}}}, {user: other, password: x}
@@ -39,18 +39,16 @@ func TestReleaseWithoutWitnessesWaitsForPulses(t *testing.T) {
 	epoch := s.awaitRun(owner, 0)
 	s.flags = []string{"--server", server.URL("other:x")}
 	s.boot("node2@lxw")
-	awaitWitnesses := func(want bool) {
-		js, err := jetstream.New(natstest.Connect(t, server.URL("other:x")))
+	js, err := jetstream.New(natstest.Connect(t, server.URL("other:x")))
+	rig.Check(t, err)
+	session := func() jetstream.KeyValueEntry {
+		bucket, err := js.KeyValue(t.Context(), "regent_default")
 		rig.Check(t, err)
-		wait.Seeing(t, "the owner changes its witnesses", func() (string, bool) {
-			bucket, err := js.KeyValue(t.Context(), "regent_default")
-			rig.Check(t, err)
-			entry, err := bucket.Get(t.Context(), policy.NodeKey(owner).String())
-			rig.Check(t, err)
-			return string(entry.Value()), strings.Contains(string(entry.Value()), `"witnesses"`) == want
-		})
+		entry, err := bucket.Get(t.Context(), policy.NodeKey(owner).String())
+		rig.Check(t, err)
+		return entry
 	}
-	awaitWitnesses(true)
+	wait.For(t, "the owner has witnesses", func() bool { return strings.Contains(string(session().Value()), `"witnesses"`) })
 	time.Sleep(lease / 2) // the owner must have got the acknowledgement, too
 
 	server.Reload(allowed, denied)
@@ -70,8 +68,9 @@ func TestReleaseWithoutWitnessesWaitsForPulses(t *testing.T) {
 	if !regexp.MustCompile(`(?s)Apps run on for another \d+ s.*regent_store_stall_seconds [1-9]`).MatchString(shown) {
 		t.Errorf("the stall is not shown:\n%s", shown)
 	}
+	stalled := session().Revision()
 	server.Reload(denied, allowed)
-	awaitWitnesses(false)
+	wait.For(t, "the owner writes again", func() bool { return session().Revision() > stalled })
 	if runs := s.runs(); len(runs) != 1 || runs[0].epoch != epoch {
 		t.Errorf("web has not kept its process: %v", runs)
 	}

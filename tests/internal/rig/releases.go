@@ -11,6 +11,6 @@ var Releases = []Released{
 	{"0.2.0", "f42c8d479903fddbcee8d14c4a67f17c5fee125c"},
 	{"0.3.0", "edc83e0f37b21b7d59fad49880b1a59e4dbdd569"},
 	{"0.4.0", "8b30b1c2b46d27c29d3159598a17303942c0eb90"},
-	{"0.5.0", "4e9b9b723bf32635066b988478c0df0934ac33ae"},
-	{"0.6.0", "8dfd88ee73ae804ce614ff03e74ee7f5914c67ea"},
+	{"0.5.0", "499d3b08d3eee7de71bb939ea841134c7ed932e4"},
+	{"0.6.0", "f25add9de8befdba52d93b97a49b972c7ee2d649"},
 }

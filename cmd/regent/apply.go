@@ -136,7 +136,7 @@ func (f *applyFlags) apply(ctx context.Context, c *client) error {
 // statusWithQuorum waits only with --timeout, as in a script that has just started the nodes.
 func (f *applyFlags) statusWithQuorum(ctx context.Context, c *client) (*status.Document, error) {
 	for {
-		doc, err := c.status(ctx)
+		doc, err := c.AwaitStatus(ctx)
 		if err != nil || doc.Quorum.OK {
 			return doc, err
 		}
@@ -159,7 +159,7 @@ func (f *applyFlags) endsEarly(plan rollout.Plan, installs bool) (done bool, _ e
 		return true, printf(f.command, "This is a dry run: nothing was changed.\n")
 	case !f.result.Differed && len(plan.Behind) > 0:
 		return true, failure("apply", "nothing was changed: the files of %s are outdated", status.Join(plan.Behind, ", ")).
-			withHint("copy the new file there, and run the command again. With remote_apply, only run: regent apply FILE")
+			WithHint("copy the new file there, and run the command again. With remote_apply, only run: regent apply FILE")
 	case !f.result.Differed:
 		printErr := printf(f.command, "There is nothing to apply.\n")
 		return true, cmp.Or(unfinished(plan), printErr)
@@ -168,14 +168,14 @@ func (f *applyFlags) endsEarly(plan rollout.Plan, installs bool) (done bool, _ e
 }
 
 func errChangedSinceQuestion() error {
-	return failure("apply", "nothing was changed: the cluster or its files have changed since the question").withHint("run the command again")
+	return failure("apply", "nothing was changed: the cluster or its files have changed since the question").WithHint("run the command again")
 }
 
 func unfinished(plan rollout.Plan) error {
 	if len(plan.Waiting) == 0 {
 		return nil
 	}
-	return failure("apply", "the settings of %s are not applied yet", status.Join(plan.Waiting, ", ")).withHint("restart the nodes as the note says, and run the command again")
+	return failure("apply", "the settings of %s are not applied yet", status.Join(plan.Waiting, ", ")).WithHint("restart the nodes as the note says, and run the command again")
 }
 
 func paragraph(heading string, lines []string) string {
@@ -231,10 +231,10 @@ func (f *applyFlags) decide(doc *status.Document, reloads []nodePlan) (rollout.P
 func (f *applyFlags) refusalOf(refusals []rollout.Refusal) error {
 	var errs []error
 	for _, r := range refusals {
-		errs = append(errs, failure("apply", "nothing was changed: %s", r.Cause).withHint(r.Hint))
+		errs = append(errs, failure("apply", "nothing was changed: %s", r.Cause).WithHint(r.Hint))
 	}
 	if !slices.ContainsFunc(refusals, func(r rollout.Refusal) bool { return r.Hint != refusals[0].Hint }) {
-		return joinErrors(errs)
+		return remote.Join(errs)
 	}
 	last := len(errs) - 1
 	for _, err := range errs[:last] {
@@ -247,11 +247,11 @@ func checkComparable(reloads []nodePlan) error {
 	for _, p := range reloads {
 		if p.Cookie != reloads[0].Cookie {
 			return failure("apply", "nothing was changed: %s and %s use different cookies, so their files can't be compared", reloads[0].node, p.node).
-				withHint("to finish the change of the cookie, run: regent cookie rotate")
+				WithHint("to finish the change of the cookie, run: regent cookie rotate")
 		}
 	}
 	if len(surveyed(reloads)) == 0 {
-		return failure("apply", "no node has files that it can read again").withHint("run regent config apply FILE, and restart the nodes one at a time")
+		return failure("apply", "no node has files that it can read again").WithHint("run regent config apply FILE, and restart the nodes one at a time")
 	}
 	return nil
 }
@@ -261,7 +261,7 @@ func (f *applyFlags) confirmPlan(ctx context.Context, c *client, shown rollout.P
 	if err := confirm(c.command, "Apply these changes?"); err != nil {
 		return err
 	}
-	doc, err := c.status(ctx)
+	doc, err := c.AwaitStatus(ctx)
 	if err != nil {
 		return err
 	}
@@ -285,12 +285,12 @@ func (c *client) carryOut(ctx context.Context, doc *status.Document, plan rollou
 	}
 	for _, m := range plan.Move {
 		moves.add(m.App, func() (string, error) {
-			moved, err := c.orders.ApplyMove(ctx, doc, m.App, m.To)
+			moved, err := c.ApplyMove(ctx, doc, m.App, m.To)
 			if !moved {
-				return "", fmt.Errorf("%s: %w", m.App, exitErrorOf(err))
+				return "", fmt.Errorf("%s: %w", m.App, err)
 			}
 			if err != nil {
-				return "", exitErrorOf(err)
+				return "", err
 			}
 			return fmt.Sprintf("%s has moved to %s", m.App, m.To), nil
 		})
@@ -301,18 +301,17 @@ func (c *client) carryOut(ctx context.Context, doc *status.Document, plan rollou
 	if slices.ContainsFunc(errs, leavesWork) || ctx.Err() != nil {
 		warnf(c.command, "the change may be half done. To finish it, run again: regent apply")
 	}
-	return cmp.Or(joinErrors(errs), requestError(explain.NodeForOrders(doc), "apply", context.Cause(ctx)))
+	return cmp.Or(remote.Join(errs), remote.RequestError(explain.NodeForOrders(doc), "apply", context.Cause(ctx)))
 }
 
 var errFailedBefore = errors.New("had failed before this command, and still does not start")
 
 // startAsPlanned tells an old failure from a new one, because each plan retries the failed apps.
 func (c *client) startAsPlanned(ctx context.Context, doc *status.Document, s rollout.Start) (line string, _ error) {
-	outcome, err := c.orders.ApplyStart(ctx, doc, s)
-	err = exitErrorOf(err)
+	outcome, err := c.ApplyStart(ctx, doc, s)
 	if a := doc.FindApp(s.App); a != nil && a.State == status.AppFailed && errors.Is(err, machine.RefuseFailed) {
 		return "", failure("apply", "%s %w: %w", s.App, errFailedBefore, cmp.Or(errors.Unwrap(err), err)).
-			withHint("remove the cause, or run: regent stop " + string(s.App))
+			WithHint("remove the cause, or run: regent stop " + string(s.App))
 	}
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", s.App, err)
@@ -333,8 +332,8 @@ func (c *client) reconfigure(ctx context.Context, doc *status.Document, plan rol
 	stops := batch{endsOnError: true}
 	for _, s := range plan.Stop {
 		stops.add(s.App, func() (string, error) {
-			if err := c.orders.ApplyStop(ctx, doc, s.App, s.Reason); err != nil {
-				return "", exitErrorOf(err)
+			if err := c.ApplyStop(ctx, doc, s.App, s.Reason); err != nil {
+				return "", err
 			}
 			return "stopped " + string(s.App), nil
 		})
@@ -343,10 +342,10 @@ func (c *client) reconfigure(ctx context.Context, doc *status.Document, plan rol
 		return err
 	}
 	if ctx.Err() != nil { // some stops may not have begun
-		return requestError(explain.NodeForOrders(doc), "apply", context.Cause(ctx))
+		return remote.RequestError(explain.NodeForOrders(doc), "apply", context.Cause(ctx))
 	}
 	if plan.Specs != nil {
-		if err := c.ask(ctx, explain.NodeForOrders(doc), service.Request{Verb: service.VerbConfig, Apps: plan.Specs}, nil); err != nil {
+		if err := c.Ask(ctx, explain.NodeForOrders(doc), service.Request{Verb: service.VerbConfig, Apps: plan.Specs}, nil); err != nil {
 			return err
 		}
 		if err := printf(c.command, "the cluster has the new lists, timeouts and rules\n"); err != nil {
@@ -375,7 +374,7 @@ func (c *client) awaitNewSettings(ctx context.Context, reloaded []node.Name) {
 	}
 	if len(reloaded) > 0 {
 		remote.Await(ctx, func() bool {
-			doc, err := c.status(ctx)
+			doc, err := c.AwaitStatus(ctx)
 			return err != nil || !slices.ContainsFunc(doc.Files, lags)
 		})
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/regent/regent/cmd/regent/internal/nodefile"
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/policy/applying"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
@@ -41,12 +42,11 @@ func refuseUntried(checks []checkedNode) error {
 	for i, causes := range untried(checks) {
 		if len(causes) > 0 {
 			err := failure("apply on "+string(checks[i].name), "the next boot may fail: %s", strings.Join(causes, "; ")).
-				withHint("fix the file. If the change is planned and can't be tried yet, add --" + applying.UntriedFlag)
+				WithHint("fix the file. If the change is planned and can't be tried yet, add --" + applying.UntriedFlag)
 			nodes, errs = append(nodes, checks[i].name), append(errs, err)
 		}
 	}
-	mergeEqualErrors(nodes, errs)
-	return changedNothing(joinErrors(errs))
+	return changedNothing(remote.JoinOfNodes(nodes, errs))
 }
 
 // refuseUnbootable is for the files that are on the machines already.
@@ -58,12 +58,11 @@ func refuseUnbootable(reloads []nodePlan) error {
 			continue
 		}
 		if refusal := p.Boot.Refusal(true); refusal != nil {
-			err := usage("apply on "+string(p.node), "%w", refusal).withHint("fix the file before that node restarts, and run the command again")
+			err := usage("apply on "+string(p.node), "%w", refusal).WithHint("fix the file before that node restarts, and run the command again")
 			nodes, errs = append(nodes, p.node), append(errs, err)
 		}
 	}
-	mergeEqualErrors(nodes, errs)
-	return changedNothing(joinErrors(errs))
+	return changedNothing(remote.JoinOfNodes(nodes, errs))
 }
 
 // bootDoubts returns a note for each node that could not try all of the files on its machine.
@@ -95,7 +94,7 @@ func withWayBack(refusal error, reloads []nodePlan) error {
 			errs = append(errs, badFileStays(p.node, p.Edited))
 		}
 	}
-	return joinErrors(errs)
+	return remote.Join(errs)
 }
 
 // withWayBack adds to a refusal the nodes that have the file in place already. The refusal may be nil.
@@ -109,7 +108,7 @@ func (k *courier) withWayBack(refusal error, checks []checkedNode) error {
 			errs = append(errs, badFileStays(n.name, path))
 		}
 	}
-	return joinErrors(errs)
+	return remote.Join(errs)
 }
 
 // warnings returns each warning once. One that only some nodes have names these nodes.

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/policy/applying/rollout"
 	"github.com/regent/regent/policy/status"
 )
@@ -21,7 +22,7 @@ func (f *applyFlags) finish(ctx context.Context, c *client, doc *status.Document
 	if !hasCopies || len(plan.Start) == 0 {
 		return unfinished(plan)
 	}
-	defer waitsFor(ctx, step{text: "a last look at the data of the apps that have started"})()
+	defer waitsFor(ctx, remote.Wait{Text: "a last look at the data of the apps that have started"})()
 	after := copyWarnings(c.planReloads(ctx, answeringNodes(doc)))
 	added := slices.DeleteFunc(after, func(text string) bool { return slices.Contains(before, text) })
 	f.result.Notes = append(f.result.Notes, added...)

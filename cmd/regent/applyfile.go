@@ -17,6 +17,7 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/manager/unstable"
 	"github.com/regent/regent/policy/applying"
 	"github.com/regent/regent/policy/applying/rollout"
@@ -140,7 +141,7 @@ func (f *applyFlags) propose(ctx context.Context, c *client, k *courier, nodes [
 	if err != nil {
 		return p, err
 	} else if !slices.Equal(answeringNodes(doc), nodes) { // the question, or the wait for another command, may take long
-		return p, failure("apply", "%w", errOtherNodes).withHint("run the command again")
+		return p, failure("apply", "%w", errOtherNodes).WithHint("run the command again")
 	}
 	var reloads []nodePlan
 	var closing, replaced []node.Name
@@ -209,7 +210,7 @@ func (k *courier) refusals(checks []checkedNode) error {
 			for i := range n.Errors {
 				n.Errors[i] = k.named(n.Errors[i])
 			}
-			n.err = usage("apply on "+string(n.name), "%s", strings.Join(n.Errors, "; ")).withHint(k.hintForErrors(n.Errors))
+			n.err = usage("apply on "+string(n.name), "%s", strings.Join(n.Errors, "; ")).WithHint(k.hintForErrors(n.Errors))
 		}
 		if i := slices.IndexFunc(n.Changes, func(c config.Change) bool { return c.Effect == config.Unusable }); i >= 0 {
 			c := n.Changes[i]
@@ -217,12 +218,11 @@ func (k *courier) refusals(checks []checkedNode) error {
 			if c.Detail != "" { // the advice lacks a cause that may quote a command
 				cause = fmt.Sprintf("%s could not start with the new settings: %s", config.AppOf(c.Key), c.Detail)
 			}
-			n.err = failure("apply on "+string(n.name), "%s", cause).withHint("fix that on the machine or in the file, and run the command again")
+			n.err = failure("apply on "+string(n.name), "%s", cause).WithHint("fix that on the machine or in the file, and run the command again")
 		}
 		nodes, errs = append(nodes, n.name), append(errs, n.err)
 	}
-	mergeEqualErrors(nodes, errs)
-	return changedNothing(joinErrors(errs))
+	return changedNothing(remote.JoinOfNodes(nodes, errs))
 }
 
 // eachIsUnknown is what version 0.6.0 says about "nodes: each".
@@ -238,7 +238,7 @@ func (k *courier) hintForErrors(messages []string) string {
 }
 
 func changedNothing(err error) error {
-	if e, ok := errors.AsType[*ExitError](err); ok {
+	if e, ok := errors.AsType[*remote.Error](err); ok {
 		e.Hint = strings.TrimSuffix("nothing was changed; "+e.Hint, "; ")
 	}
 	return err
@@ -250,10 +250,10 @@ var errHeld = errors.New("another regent apply has taken the node over")
 func (k *courier) send(ctx context.Context, n node.Name, r applying.Request) (a applying.Answer, err error) {
 	for _, cookie := range k.cookies {
 		greeting, cancel := context.WithTimeoutCause(ctx, reachMax, service.ErrNoNode) // the node may be frozen
-		a, err = k.svc.Deliver(greeting, n, cookie, applying.Request{Step: applying.Greet})
+		a, err = k.Service.Deliver(greeting, n, cookie, applying.Request{Step: applying.Greet})
 		if cancel(); err == nil {
 			r.Ticket, r.Command = a.Ticket, k.id
-			a, err = k.svc.Deliver(ctx, n, cookie, r)
+			a, err = k.Service.Deliver(ctx, n, cookie, r)
 		}
 		if service.Code(err) != service.CodeForbidden {
 			break
@@ -262,17 +262,17 @@ func (k *courier) send(ctx context.Context, n node.Name, r applying.Request) (a 
 	what := "apply on " + string(n)
 	switch {
 	case errors.Is(err, service.ErrNoNode):
-		return a, failure(what, "the node does not answer").withHint("to see the nodes, run: regent nodes")
+		return a, failure(what, "the node does not answer").WithHint("to see the nodes, run: regent nodes")
 	case service.Code(err) == service.CodeForbidden:
-		return a, &ExitError{Code: exitRefused, What: what, Err: err, Hint: "use the cluster's cookie. To compare two machines, run on both: regent cookie show"}
+		return a, &remote.Error{Code: exitRefused, What: what, Err: err, Hint: "use the cluster's cookie. To compare two machines, run on both: regent cookie show"}
 	case service.Code(err) == service.CodeTooLarge:
-		return a, failure(what, "%w", err).withHint("copy the file to all machines, and run regent apply without FILE")
+		return a, failure(what, "%w", err).WithHint("copy the file to all machines, and run regent apply without FILE")
 	case err != nil:
-		return a, requestError(n, "apply", err)
+		return a, remote.RequestError(n, "apply", err)
 	case a.Busy:
-		return a, failure(what, "%w", errHeld).withHint("run the command again")
+		return a, failure(what, "%w", errHeld).WithHint("run the command again")
 	case a.Refusal != "":
-		return a, failure(what, "%s", a.Refusal).withHint(a.Hint)
+		return a, failure(what, "%s", a.Refusal).WithHint(a.Hint)
 	}
 	return a, nil
 }
@@ -302,7 +302,7 @@ func (k *courier) hold(ctx context.Context, nodes []node.Name) (release func(), 
 
 func (k *courier) awaitTurn(ctx context.Context, n node.Name) error {
 	_, err := k.send(ctx, n, applying.Request{Step: applying.Hold})
-	defer waitsFor(ctx, step{text: "the end of another regent apply"})()
+	defer waitsFor(ctx, remote.Wait{Text: "the end of another regent apply"})()
 	for errors.Is(err, errHeld) {
 		if !bus.Sleep(ctx, time.Second) {
 			return failure("apply", "another regent apply is under way: %w", context.Cause(ctx))
@@ -365,7 +365,7 @@ func (f *applyFlags) applyInstalled(ctx context.Context, c *client, shown rollou
 	}
 	if !slices.Equal(plan.Effects, shown.Effects) {
 		if !f.yes {
-			return failure("apply", "the file is installed, but the cluster has changed since the question").withHint("run the command again")
+			return failure("apply", "the file is installed, but the cluster has changed since the question").WithHint("run the command again")
 		}
 		_ = printf(f.command, "%s", paragraph("The cluster has changed meanwhile. This will:", plan.Effects))
 		f.result.Effects = append([]string{}, plan.Effects...)

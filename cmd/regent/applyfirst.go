@@ -22,9 +22,9 @@ func (f *applyFlags) withChoices(nodes []rollout.Node) ([]rollout.Node, error) {
 		on := nodesOn(nodes, machine)
 		switch {
 		case app == "" || machine == "":
-			return nil, usage("apply", "--%s needs an app and a machine, but has %q", rollout.DataFlag, value).withHint("write it as in --" + rollout.DataFlag + " web=b")
+			return nil, usage("apply", "--%s needs an app and a machine, but has %q", rollout.DataFlag, value).WithHint("write it as in --" + rollout.DataFlag + " web=b")
 		case len(on) != 1:
-			return nil, usage("apply", "--%s %s does not name one node that answers", rollout.DataFlag, value).withHint("to see the nodes, run: regent nodes")
+			return nil, usage("apply", "--%s %s does not name one node that answers", rollout.DataFlag, value).WithHint("to see the nodes, run: regent nodes")
 		case !slices.Contains(nodes[on[0]].Apps, policy.App(app)):
 			return nil, usage("apply", "--%s %s: the file has no app %q", rollout.DataFlag, value, app)
 		}
@@ -85,8 +85,8 @@ func (f *applyFlags) askForMachine(nodes []rollout.Node, c rollout.Contest) node
 
 func (c *client) acceptChoices(ctx context.Context, choices []rollout.Choice) error {
 	for _, choice := range choices {
-		if err := c.orders.ApplyChoice(ctx, choice); err != nil {
-			return fmt.Errorf("%s: %w", choice.App, exitErrorOf(err))
+		if err := c.ApplyChoice(ctx, choice); err != nil {
+			return fmt.Errorf("%s: %w", choice.App, err)
 		}
 	}
 	return nil

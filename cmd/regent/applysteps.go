@@ -38,7 +38,7 @@ func (c *client) runBatch(ctx context.Context, plan rollout.Plan, b batch) []err
 		waiting = append(waiting, i)
 	}
 	isReady := func(i int) bool { return !slices.ContainsFunc(prerequisites[i], func(j int) bool { return !ended[j] }) }
-	pace, ends := loginPace{limited: c.svc.Key != ""}, make(chan int, n)
+	pace, ends := loginPace{limited: c.Service.Key != ""}, make(chan int, n)
 	running, printed := 0, 0
 	printWhile := func(may func(i int) bool) {
 		for ; printed < n && may(printed); printed++ {

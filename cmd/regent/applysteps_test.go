@@ -14,6 +14,7 @@ import (
 
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access/requests"
 	"github.com/regent/regent/policy/applying/rollout"
@@ -143,7 +144,7 @@ func TestBatchOfALogin(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				var out, want strings.Builder
-				c := &client{target: &target{command: new(cobra.Command)}, svc: service.Client{Key: "alice"}}
+				c := &client{target: &target{command: new(cobra.Command)}, Command: &remote.Command{Client: remote.Client{Service: service.Client{Key: "alice"}}}}
 				c.command.SetOut(&out)
 				ctx, cancel := context.WithCancel(t.Context())
 				defer cancel()

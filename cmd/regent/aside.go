@@ -95,7 +95,7 @@ func (c *client) listAsides(ctx context.Context, doc *status.Document) asideList
 	answers := async.Map(doc.Nodes, func(n status.Node) (a answer) {
 		a.err = service.ErrNoNode
 		if n.State.Alive() {
-			a.err = c.svc.Call(ctx, n.Name, service.Request{Verb: service.VerbStatus, Examine: service.ExamineAside}, &a.AsideReply)
+			a.err = c.Service.Call(ctx, n.Name, service.Request{Verb: service.VerbStatus, Examine: service.ExamineAside}, &a.AsideReply)
 		}
 		return a
 	})
@@ -143,7 +143,7 @@ func (c *client) removeAsides(ctx context.Context, list asideList, names []strin
 	for _, name := range names {
 		i := slices.IndexFunc(list.Asides, func(a nodeAside) bool { return a.ID == name || a.Path == filepath.Clean(name) })
 		if i < 0 {
-			return failure(title(c.command), "nothing was removed: %q is no set-aside directory", name).withHint("to see their IDs, run: regent aside")
+			return failure(title(c.command), "nothing was removed: %q is no set-aside directory", name).WithHint("to see their IDs, run: regent aside")
 		}
 		if !slices.Contains(chosen, list.Asides[i]) {
 			chosen = append(chosen, list.Asides[i])
@@ -158,7 +158,7 @@ func (c *client) removeAsides(ctx context.Context, list asideList, names []strin
 		}
 	}
 	for _, a := range chosen {
-		if err := c.ask(ctx, a.Node, service.Request{Verb: service.VerbForget, Aside: a.ID}, nil); err != nil {
+		if err := c.Ask(ctx, a.Node, service.Request{Verb: service.VerbForget, Aside: a.ID}, nil); err != nil {
 			return err
 		}
 		done := fmt.Sprintf("removed %s on %s: %s from %s", a.ID, a.Node, appdata.SizeWords(a.Bytes), a.From)

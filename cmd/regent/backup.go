@@ -98,7 +98,7 @@ func saveBackup(file string, text []byte) error {
 		return os.WriteFile(file, text, 0o600)
 	case old.Size() > 0:
 		if b, err := readBackup(file, nil); err != nil || b.Taken.IsZero() {
-			return failure("backup", "%s exists and is not a readable backup", file).withHint("choose another name, or remove that file first")
+			return failure("backup", "%s exists and is not a readable backup", file).WithHint("choose another name, or remove that file first")
 		}
 	}
 	if err := cred.WriteSecret(file, text); err != nil {
@@ -185,7 +185,7 @@ func (b *backup) entries(file, cluster string) ([]kv.Entry, error) {
 		return nil, usage("restore", "this version of regent can't read the backup %s: it has schema %d, expected 1", file, b.Schema)
 	case b.Cluster != cluster:
 		hint := "to restore that cluster, add: --cluster " + b.Cluster
-		return nil, usage("restore", "%s is a backup of cluster %q, not of %q", file, b.Cluster, cluster).withHint(hint)
+		return nil, usage("restore", "%s is a backup of cluster %q, not of %q", file, b.Cluster, cluster).WithHint(hint)
 	}
 	var entries []kv.Entry
 	for _, k := range b.Keys {

@@ -9,15 +9,9 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/service"
-	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
-
-// ask is remote.Command.Ask with an exit code.
-func (c *client) ask(ctx context.Context, n node.Name, r service.Request, reply any) error {
-	return exitErrorOf(c.orders.Ask(ctx, n, r, reply))
-}
 
 // addToHistory asks node n, or any node if n is empty, to write a command into the history. It is for
 // commands that send no other request. A failure is only a warning, because these commands also
@@ -29,10 +23,10 @@ func (t *target) addToHistory(ctx context.Context, n node.Name, command string) 
 	c, err := t.dial(ctx, forRequests)
 	if err == nil {
 		defer c.close()
-		if n = cmp.Or(n, cmp.Or(c.remote().NearNodes()...)); n == "" {
-			n = cmp.Or(c.remote().AllNodes(ctx)...)
+		if n = cmp.Or(n, cmp.Or(c.NearNodes()...)); n == "" {
+			n = cmp.Or(c.AllNodes(ctx)...)
 		}
-		err = c.svc.Call(ctx, n, service.Request{Verb: service.VerbRecord, Command: command}, nil)
+		err = c.Service.Call(ctx, n, service.Request{Verb: service.VerbRecord, Command: command}, nil)
 	}
 	if err != nil && !errors.Is(err, service.ErrNoNode) {
 		warnf(t.command, "this command may be missing in the history: %v", err)
@@ -42,7 +36,7 @@ func (t *target) addToHistory(ctx context.Context, n node.Name, command string) 
 // runWithStatus is like run, and also gives do() the status of the cluster.
 func (t *target) runWithStatus(do func(context.Context, *client, *status.Document) error) error {
 	return t.run(forRequests, func(ctx context.Context, c *client) error {
-		doc, err := c.status(ctx)
+		doc, err := c.AwaitStatus(ctx)
 		if err != nil {
 			return err
 		}
@@ -50,19 +44,13 @@ func (t *target) runWithStatus(do func(context.Context, *client, *status.Documen
 	})
 }
 
-// status is remote.Command.AwaitStatus with an exit code.
-func (c *client) status(ctx context.Context) (*status.Document, error) {
-	doc, err := c.orders.AwaitStatus(ctx)
-	return doc, exitErrorOf(err)
-}
-
 // statusWithSingletons returns the status with the names of "regent run" among the apps.
 func (c *client) statusWithSingletons(ctx context.Context) (*status.Document, error) {
-	doc, lacking, err := c.orders.BestStatus(ctx)
+	doc, lacking, err := c.BestStatus(ctx)
 	if lacking != "" {
 		c.warn(string(lacking)+" does not reach the store, so this is the status of "+string(doc.Node), "if that node has not just started, run: regent doctor")
 	}
-	return doc, exitErrorOf(err)
+	return doc, err
 }
 
 func (c *client) expiredError() error {
@@ -70,13 +58,6 @@ func (c *client) expiredError() error {
 		return nil
 	}
 	return c.refusedError(bus.ErrRefused)
-}
-
-func (c *client) onVoters() bool { return c.remote().OnVoters() }
-
-// remote returns the functions that commands have in common with the page.
-func (c *client) remote() remote.Client {
-	return remote.Client{Service: c.svc, APIPrefix: c.apiPrefix, Local: c.local, Conn: c.conn}
 }
 
 func addOnFlag(cmd *cobra.Command, n *node.Name) {
@@ -89,10 +70,10 @@ func (c *client) nodeOrLocal(chosen node.Name) (node.Name, error) {
 	switch {
 	case chosen != "":
 		return chosen, nil
-	case len(c.local) == 0:
-		return "", usage(title(c.command), "no node of cluster %q runs on this machine as this user", c.cluster).withHint(hint)
-	case len(c.local) == 1:
-		return c.local[0], nil
+	case len(c.Local) == 0:
+		return "", usage(title(c.command), "no node of cluster %q runs on this machine as this user", c.cluster).WithHint(hint)
+	case len(c.Local) == 1:
+		return c.Local[0], nil
 	}
-	return "", usage(title(c.command), "several nodes run on this machine: %s", status.Join(c.local, ", ")).withHint(hint)
+	return "", usage(title(c.command), "several nodes run on this machine: %s", status.Join(c.Local, ", ")).WithHint(hint)
 }

@@ -23,7 +23,7 @@ import (
 //   - bus/service/request.go lists the verbs and their fields. docs/nats.md and docs/schema describe them.
 //   - The table "verbs" in policy/access says which role may use a verb.
 //   - manager/requests.go carries the request out, or hands it to policy/machine.
-//   - A refusal comes back as an error for errors.Is. requestError in exit.go chooses the exit code.
+//   - A refusal comes back as an error for errors.Is. remote.RequestError chooses the exit code.
 func newRoot() *cobra.Command {
 	root := group(&cobra.Command{
 		Use:   "regent",

@@ -76,7 +76,7 @@ func (c *client) applyConfig(ctx context.Context, doc *status.Document, n node.N
 		service.ConfigReply
 		NotApplied []string `json:"not_applied"`
 	}{Schema: status.Schema}
-	if err := c.ask(ctx, cmp.Or(n, doc.Node), request, &result.ConfigReply); err != nil {
+	if err := c.Ask(ctx, cmp.Or(n, doc.Node), request, &result.ConfigReply); err != nil {
 		return err
 	}
 	result.NotApplied = c.unapplied(ctx, doc, cfg)

@@ -57,5 +57,5 @@ func parseNow(text string) (time.Time, error) {
 			return t, nil
 		}
 	}
-	return time.Time{}, usage("--now", "invalid time %.60q", text).withHint("write RFC 3339 with an offset, such as 2027-03-28T01:45:00+01:00 or 2027-03-28T00:45:00Z")
+	return time.Time{}, usage("--now", "invalid time %.60q", text).WithHint("write RFC 3339 with an offset, such as 2027-03-28T01:45:00+01:00 or 2027-03-28T00:45:00Z")
 }

@@ -89,7 +89,7 @@ func (t *target) run(user cred.User, do func(context.Context, *client) error) er
 	}
 	defer c.close()
 	began := time.Now()
-	err = exitErrorOf(do(ctx, c))
+	err = do(ctx, c)
 	c.addLastLines(err, began)
 	return err
 }
@@ -111,16 +111,12 @@ func (t *target) warn(text, hint string) {
 // client is a command's connection to the NATS servers of a cluster.
 type client struct {
 	*target
-	svc           service.Client
+	*remote.Command
 	nc            *nats.Conn
 	close         func()
-	conn          *bus.Conn
 	authority     *cred.CurrentAuthority // set only if the command has logged in to a voter with the cookie
 	cookieKeys    *cred.Authority        // set if the command has the cookie, also with an external NATS
 	usesCookieKey bool                   // the cookie's key is the login at an external NATS
-	apiPrefix     string                 // JetStream prefix; "" means the usual one
-	local         []node.Name            // nodes of the cluster on this machine
-	orders        *remote.Command
 
 	onRefused     atomic.Pointer[context.CancelCauseFunc]
 	onEachRefusal atomic.Pointer[func(err error, since time.Time)] // is called at once; onRefused only after refusalGrace
@@ -129,7 +125,7 @@ type client struct {
 // warnOfServer is silent if the command only follows a node on this machine. "regent init" and that node's log have said it.
 func (c *client) warnOfServer(text, hint string) {
 	isNamed := c.server != "" || c.context != "" || os.Getenv("NATS_URL") != ""
-	if isNamed || len(c.local) == 0 {
+	if isNamed || len(c.Local) == 0 {
 		c.warn(text, hint)
 	}
 }
@@ -185,8 +181,12 @@ func (t *target) connect(ctx context.Context, user cred.User) (*client, error) {
 	if !t.login.HasLogin() {
 		keys.cookie, keys.next, keys.err = t.cookie.authorities(t.cluster)
 	}
-	c := &client{target: t, apiPrefix: t.login.JetStream, local: local}
-	defer waitsFor(ctx, step{text: t.connectingText(local)})()
+	c := &client{target: t}
+	c.Command = &remote.Command{
+		Client: remote.Client{APIPrefix: t.login.JetStream, Local: local, User: userName()},
+		Name:   title(t.command), Progress: progress{t.command}, LoginError: c.expiredError,
+	}
+	defer waitsFor(ctx, remote.Wait{Text: t.connectingText(local)})()
 	began := time.Now()
 	if t.login.Proxy == "" && anyResolves(ctx, cmp.Or(t.login.Server, strings.Join(localURLs, ","))) {
 		began = time.Now() // a slow DNS must not use up the time
@@ -204,7 +204,7 @@ func (t *target) connect(ctx context.Context, user cred.User) (*client, error) {
 	}
 	if t.isNKey && doctor.AccountOf(ctx, c.nc).Name == cred.ExternalAccount(t.cluster, "") {
 		c.close()
-		return nil, &ExitError{
+		return nil, &remote.Error{
 			Code: exitRefused, What: "connect", Err: fmt.Errorf("the key of %s is in the account of the nodes, where it has all rights", t.who.Name),
 			Hint: "in the configuration of each NATS server, move the line with this key into the users of " + cred.ExternalAccount(t.cluster, t.who.Role),
 		}
@@ -212,12 +212,10 @@ func (t *target) connect(ctx context.Context, user cred.User) (*client, error) {
 	if addr := bus.ClearText(c.nc); addr != "" {
 		c.warnOfServer(addr+" has no TLS: "+bus.ClearTextRisk, bus.ClearTextHint)
 	}
-	c.svc = service.Client{Conn: c.nc, Cluster: bus.Cluster(t.cluster), Key: t.key}
+	c.Service = service.Client{Conn: c.nc, Cluster: bus.Cluster(t.cluster), Key: t.key}
 	if c.authority != nil && user == cred.Holder {
-		c.svc.Key, c.apiPrefix = c.authority.Get().PublicKey(user), domainPrefix(cred.RoleDomain)
+		c.Service.Key, c.APIPrefix = c.authority.Get().PublicKey(user), domainPrefix(cred.RoleDomain)
 	}
-	c.orders = &remote.Command{Client: c.remote(), Name: title(t.command), Progress: progress{t.command}, LoginError: c.expiredError}
-	c.orders.User = userName()
 	waiterOf(ctx).connected(c)
 	return c, nil
 }
@@ -304,7 +302,7 @@ func (t *target) findNodes() (local []node.Name, urls []string, err error) {
 		hint = cmp.Or(startHint(), hint)
 	}
 	err = cmp.Or(err, fmt.Errorf("no node of cluster %q runs on this machine as this user", cluster))
-	return nil, nil, &ExitError{Code: exitNoCluster, Err: fmt.Errorf("no cluster: %w", err), Hint: hint}
+	return nil, nil, &remote.Error{Code: exitNoCluster, Err: fmt.Errorf("no cluster: %w", err), Hint: hint}
 }
 
 // dialLocal connects to the servers that the nodes on this machine use. A node that is not a voter turns to another
@@ -367,7 +365,7 @@ func (c *client) dialServers(ctx context.Context, a cred.Access, keys derivedKey
 
 func (c *client) use(conn *bus.Conn, err error) error {
 	if err == nil {
-		c.conn, c.nc, c.close = conn, conn.NATS(), conn.Close
+		c.Conn, c.nc, c.close = conn, conn.NATS(), conn.Close
 	}
 	return err
 }
@@ -406,9 +404,9 @@ func (t *target) dialError(err error) error {
 	case errors.Is(err, bus.ErrRefused):
 		return t.refusedError(err)
 	case bus.NoGreeting(err) && t.login.Server != "" && !t.login.Embedded && !t.login.TLSFirst:
-		return &ExitError{Code: exitNoCluster, What: "connect", Err: err, Hint: "check the address, and that the server is not frozen; " + bus.TLSFirstHint}
+		return &remote.Error{Code: exitNoCluster, What: "connect", Err: err, Hint: "check the address, and that the server is not frozen; " + bus.TLSFirstHint}
 	case t.server == "" && t.context != "":
-		return &ExitError{Code: exitNoCluster, What: "connect", Err: err, Hint: "check the URL of nats context " + t.context}
+		return &remote.Error{Code: exitNoCluster, What: "connect", Err: err, Hint: "check the URL of nats context " + t.context}
 	}
-	return &ExitError{Code: exitNoCluster, What: "connect", Err: err, Hint: "check that a node runs, or give --server URL"}
+	return &remote.Error{Code: exitNoCluster, What: "connect", Err: err, Hint: "check that a node runs, or give --server URL"}
 }

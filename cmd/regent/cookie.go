@@ -44,7 +44,7 @@ func initCookie(cmd *cobra.Command, s cookieSource) error {
 		return usage("cookie init", "REGENT_COOKIE holds the cookie, so no file is used. Unset the variable, or name a file with --cookie-file")
 	case statErr == nil:
 		hint := "does a cluster use this cookie? Then keep it. To replace it, first run: regent cookie init --cookie-file " + path + ".next; then run: regent cookie rotate"
-		return failure("cookie init", "%s exists already", path).withHint(hint)
+		return failure("cookie init", "%s exists already", path).WithHint(hint)
 	case !errors.Is(statErr, fs.ErrNotExist):
 		return statErr
 	}

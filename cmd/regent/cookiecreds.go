@@ -195,7 +195,7 @@ func (f *credsCommand) newLogin(a *cred.Authority) (*cred.Login, error) {
 	entry.Key = login.Key()
 	// The cluster can revoke only the logins that are in its list.
 	return login, f.runWithStatus(func(ctx context.Context, c *client, doc *status.Document) error {
-		return c.ask(ctx, doc.Node, service.Request{Verb: service.VerbLogin, Add: &entry}, new(service.LoginReply))
+		return c.Ask(ctx, doc.Node, service.Request{Verb: service.VerbLogin, Add: &entry}, new(service.LoginReply))
 	})
 }
 
@@ -270,7 +270,7 @@ func (f *credsCommand) tryCookie(ctx context.Context, urls []string) (a cred.Acc
 		if f.system {
 			hint += " --system"
 		}
-		return a, nil, &ExitError{Code: exitRefused, What: "connect", Err: err, Hint: hint}
+		return a, nil, &remote.Error{Code: exitRefused, What: "connect", Err: err, Hint: hint}
 	case err != nil:
 		return a, nil, f.dialError(err)
 	}

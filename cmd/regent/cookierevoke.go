@@ -17,7 +17,7 @@ import (
 func (c *client) askLogins(ctx context.Context, n node.Name, r service.Request) (access.Logins, error) {
 	r.Verb = service.VerbLogin
 	var reply service.LoginReply
-	err := c.ask(ctx, n, r, &reply)
+	err := c.Ask(ctx, n, r, &reply)
 	return reply.Logins, err
 }
 
@@ -53,7 +53,7 @@ func (c *client) revoke(ctx context.Context, doc *status.Document, name string) 
 		}
 		if n.State == status.NodeDown {
 			warnf(c.command, "%s is down. It will refuse the revoked logins when it is back", n.Name)
-		} else if err := c.ask(ctx, n.Name, service.Request{Verb: service.VerbLogin}, nil); err != nil {
+		} else if err := c.Ask(ctx, n.Name, service.Request{Verb: service.VerbLogin}, nil); err != nil {
 			warnf(c.command, "could not tell %s: %v. That node tries to read the list of logins at least once a minute", n.Name, err)
 		}
 	}

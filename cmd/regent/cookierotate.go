@@ -11,6 +11,7 @@ import (
 
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/manager/unstable"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/node"
@@ -77,7 +78,7 @@ func (r *rotation) prepare() (err error) {
 		return usage("cookie rotate", "REGENT_COOKIE holds the cookie, but this command needs a cookie file. Name the file with --cookie-file")
 	case r.new == nil:
 		hint := "make it with: regent cookie init --cookie-file " + next + "; and copy it to all machines"
-		return usage("cookie rotate", "there is no %s", next).withHint(hint)
+		return usage("cookie rotate", "there is no %s", next).WithHint(hint)
 	case r.old.Fingerprint() == r.new.Fingerprint():
 		return usage("cookie rotate", "%s and %s have the same cookie", r.file, next)
 	}
@@ -99,7 +100,7 @@ func (r *rotation) rotate(ctx context.Context, c *client) error {
 		fmt.Fprintf(out, "%d/3 %-6s  %s\n", step+1, name, status.Join(nodes, ", "))
 		if name == "accept" && r.c.authority != nil { // this command must use the new cookie too
 			r.c.authority.Set(r.new.Accepting(r.old))
-			if err := r.c.conn.Redial(ctx); err != nil {
+			if err := r.c.Conn.Redial(ctx); err != nil {
 				return err
 			}
 		}
@@ -119,12 +120,12 @@ func (r *rotation) rotate(ctx context.Context, c *client) error {
 // nodes returns the nodes that are up. It fails if a node is down but may return, unless the user skips
 // that node.
 func (r *rotation) nodes(ctx context.Context) ([]node.Name, error) {
-	doc, err := r.c.status(ctx)
+	doc, err := r.c.AwaitStatus(ctx)
 	if err != nil {
 		return nil, err
 	}
 	r.external = doc.Quorum.Mode == status.External
-	up, err := r.c.svc.Discover(ctx)
+	up, err := r.c.Service.Discover(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -140,7 +141,7 @@ func (r *rotation) nodes(ctx context.Context) ([]node.Name, error) {
 	}
 	if len(down) > 0 {
 		hint := "start these nodes, or skip them. A skipped node needs the new cookie before it starts. To skip one, add: --without " + string(down[0])
-		return nil, failure("cookie rotate", "these nodes are down or have never run: %s", status.Join(down, ", ")).withHint(hint)
+		return nil, failure("cookie rotate", "these nodes are down or have never run: %s", status.Join(down, ", ")).WithHint(hint)
 	}
 	slices.Sort(up)
 	return slices.Compact(up), nil
@@ -152,8 +153,8 @@ func (r *rotation) stepAll(ctx context.Context, nodes []node.Name, step int) err
 	for _, n := range nodes {
 		errs = append(errs, r.stepNode(ctx, n, step))
 	}
-	err := joinErrors(errs)
-	if e, ok := errors.AsType[*ExitError](err); ok && e.Hint == "" {
+	err := remote.Join(errs)
+	if e, ok := errors.AsType[*remote.Error](err); ok && e.Hint == "" {
 		e.Hint = "repair the node and run the command again. Until then both cookies are accepted"
 		if errors.Is(err, unstable.ErrCookieKey) {
 			e.Hint = "add the new cookie's key to all NATS servers, reload them, and run this command again. " +
@@ -168,7 +169,7 @@ func (r *rotation) stepNode(ctx context.Context, n node.Name, step int) error {
 	states := []access.Cookies{{Use: from}, {Use: from, Also: to}, {Use: to, Also: from}, {Use: to}} // before and after each step
 	var now access.Cookies
 	ask := func(want access.Cookies) error {
-		return r.c.ask(ctx, n, service.Request{Verb: service.VerbCookie, Use: want.Use, Also: want.Also}, &now)
+		return r.c.Ask(ctx, n, service.Request{Verb: service.VerbCookie, Use: want.Use, Also: want.Also}, &now)
 	}
 	switch err := ask(access.Cookies{}); {
 	case err != nil, slices.Index(states, now) > step:
@@ -179,7 +180,7 @@ func (r *rotation) stepNode(ctx context.Context, n node.Name, step int) error {
 		}
 	case now != states[step]:
 		hint := fmt.Sprintf("this command replaces %s by %s, but the cookie file on this machine is not the cluster's. Copy the cookie file from a node", from, to)
-		return failure("cookie on "+string(n), "the node uses %s, but this rotation expects other cookies", strings.Join(now.Accepted(), " and accepts ")).withHint(hint)
+		return failure("cookie on "+string(n), "the node uses %s, but this rotation expects other cookies", strings.Join(now.Accepted(), " and accepts ")).WithHint(hint)
 	}
 	return ask(states[step+1])
 }

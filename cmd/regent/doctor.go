@@ -21,6 +21,7 @@ import (
 	"github.com/regent/regent/cmd/regent/internal/nodefile"
 	"github.com/regent/regent/cmd/regent/internal/support"
 	"github.com/regent/regent/kv"
+	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/manager/unstable"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
@@ -93,7 +94,7 @@ func (f *doctorFlags) check() ([]doctor.Check, error) {
 	case f.on == "":
 		return f.checkAll()
 	case len(f.node.config) > 0 || cmp.Or(f.node.sname, f.node.name, f.node.DataDir, f.appContext) != "":
-		return nil, usage("doctor", "with --on, the node checks its own settings").withHint("leave out --config, --sname, --name, --data and --app-context")
+		return nil, usage("doctor", "with --on, the node checks its own settings").WithHint("leave out --config, --sname, --name, --data and --app-context")
 	}
 	if err := checkFlag("--on", f.on, node.Parse); err != nil {
 		return nil, err
@@ -108,26 +109,26 @@ func (f *doctorFlags) check() ([]doctor.Check, error) {
 
 // checkNode lets one node examine its machine.
 func (c *client) checkNode(ctx context.Context, n node.Name) ([]doctor.Check, error) {
-	answer := doctor.Examine(ctx, c.svc.Call, []node.Name{n})[0]
+	answer := doctor.Examine(ctx, c.Service.Call, []node.Name{n})[0]
 	if answer.Machine != nil {
 		ctx, cancel := context.WithTimeout(ctx, reachMax)
 		defer cancel()
-		doc, err := c.svc.Status(ctx, n)
+		doc, err := c.Service.Status(ctx, n)
 		if err != nil {
-			return nil, requestError(n, service.VerbStatus, err)
+			return nil, remote.RequestError(n, service.VerbStatus, err)
 		}
 		return slices.Concat([]doctor.Check{doctor.Quorum(doc)}, doctor.Machine(doc, answer.Machine)), nil
 	}
 	if service.Code(answer.Err) == service.CodeForbidden {
-		return nil, requestError(n, service.VerbStatus, answer.Err)
+		return nil, remote.RequestError(n, service.VerbStatus, answer.Err)
 	}
 	if errors.Is(answer.Err, service.ErrNoNode) {
-		doc, err := c.status(ctx)
+		doc, err := c.AwaitStatus(ctx)
 		if err != nil {
 			return nil, err
 		}
 		if !slices.Contains(doc.Quorum.Voters, n) && doc.FindNode(n).Name == "" {
-			return nil, failure("doctor", "there is no node %s", n).withHint("to list the nodes, run: regent nodes --all")
+			return nil, failure("doctor", "there is no node %s", n).WithHint("to list the nodes, run: regent nodes --all")
 		}
 	}
 	check := answer.Unexamined()
@@ -198,9 +199,9 @@ func (f *doctorFlags) findOwnServer(ctx context.Context, self node.Name) {
 	}
 }
 
-// failedCheck turns an error into a failed check. An *ExitError's own hint overrides the given hint.
+// failedCheck turns an error into a failed check. A *remote.Error's own hint overrides the given hint.
 func failedCheck(name string, err error, hint string) doctor.Check {
-	if e, ok := errors.AsType[*ExitError](err); ok {
+	if e, ok := errors.AsType[*remote.Error](err); ok {
 		hint = cmp.Or(e.Hint, hint)
 	}
 	return doctor.Check{Name: name, Result: doctor.Failed, Detail: err.Error(), Hint: hint}
@@ -287,18 +288,18 @@ func (f *doctorFlags) checkCluster(ctx context.Context, self node.Name) (r clust
 	c, err := f.dial(ctx, forFullAccess)
 	if err != nil {
 		check := failedCheck("cluster", err, "")
-		if e, ok := errors.AsType[*ExitError](err); ok && e.Code == exitNoCluster && !r.external {
+		if e, ok := errors.AsType[*remote.Error](err); ok && e.Code == exitNoCluster && !r.external {
 			check.Result = doctor.Skipped // no node runs here yet
 		}
 		r.checks = []doctor.Check{check}
 		return r
 	}
 	defer c.close()
-	r.checks = []doctor.Check{doctor.ServerOf(c.nc, c.apiPrefix)}
+	r.checks = []doctor.Check{doctor.ServerOf(c.nc, c.APIPrefix)}
 	if self == "" && len(f.node.config) == 0 && f.checkWithoutNodes(ctx, c, &r) {
 		return r
 	}
-	if doc, err := c.status(ctx); err == nil {
+	if doc, err := c.AwaitStatus(ctx); err == nil {
 		f.checkNodes(ctx, c, doc, &r)
 	} else {
 		store, _ := f.checkStore(ctx, c, nil)
@@ -306,24 +307,24 @@ func (f *doctorFlags) checkCluster(ctx context.Context, self node.Name) (r clust
 		r.checks = append(r.checks, store...)
 	}
 	if r.external && f.who.Role == "" {
-		need := cred.Least(f.cluster, c.apiPrefix, c.nc.Opts.InboxPrefix)
-		r.checks = append(r.checks, doctor.Limits(ctx, c.conn, kv.Assume(c.nc, c.storeOptions()))...)
-		r.checks = append(r.checks, doctor.Permissions(ctx, c.nc, self, c.svc.Cluster, need), f.checkAccounts(ctx, c))
+		need := cred.Least(f.cluster, c.APIPrefix, c.nc.Opts.InboxPrefix)
+		r.checks = append(r.checks, doctor.Limits(ctx, c.Conn, kv.Assume(c.nc, c.storeOptions()))...)
+		r.checks = append(r.checks, doctor.Permissions(ctx, c.nc, self, c.Service.Cluster, need), f.checkAccounts(ctx, c))
 	}
 	return r
 }
 
 // checkWithoutNodes checks an external NATS that only "regent run" uses. It returns false for any other cluster.
 func (f *doctorFlags) checkWithoutNodes(ctx context.Context, c *client, r *clusterChecks) bool {
-	if c.onVoters() || f.who.Role != "" {
+	if c.OnVoters() || f.who.Role != "" {
 		return false
 	}
-	defer waitsFor(ctx, step{text: "the checks of NATS"})()
-	doc, store := c.remote().StatusFromStore(ctx), kv.Assume(c.nc, c.storeOptions())
+	defer waitsFor(ctx, remote.Wait{Text: "the checks of NATS"})()
+	doc, store := c.StatusFromStore(ctx), kv.Assume(c.nc, c.storeOptions())
 	if doc == nil {
 		return f.checkUnusedServer(ctx, c, r)
 	}
-	if spec, err := store.Read(ctx, policy.ConfigKey()); err != nil || !spec.Absent() || len(c.remote().AllNodes(ctx)) > 0 {
+	if spec, err := store.Read(ctx, policy.ConfigKey()); err != nil || !spec.Absent() || len(c.AllNodes(ctx)) > 0 {
 		return false
 	}
 	if f.noSecrets {
@@ -332,8 +333,8 @@ func (f *doctorFlags) checkWithoutNodes(ctx context.Context, c *client, r *clust
 	r.external, r.onlyCandidates = true, true
 	nodes := doctor.Check{Name: "nodes", Result: doctor.Skipped, Detail: "this cluster has no nodes, and regent run needs none"}
 	records, _ := f.checkStore(ctx, c, nil)
-	r.checks = slices.Concat(r.checks, []doctor.Check{nodes}, doctor.Singletons(doc), records, replicaChecks(doc), doctor.Limits(ctx, c.conn, store))
-	if r.checks = append(r.checks, doctor.CandidatePermissions(ctx, c.nc, c.apiPrefix, doc)); f.appContext != "" {
+	r.checks = slices.Concat(r.checks, []doctor.Check{nodes}, doctor.Singletons(doc), records, replicaChecks(doc), doctor.Limits(ctx, c.Conn, store))
+	if r.checks = append(r.checks, doctor.CandidatePermissions(ctx, c.nc, c.APIPrefix, doc)); f.appContext != "" {
 		r.checks = append(r.checks, f.checkAccounts(ctx, c))
 	}
 	return true
@@ -345,7 +346,7 @@ func (f *doctorFlags) checkUnusedServer(ctx context.Context, c *client, r *clust
 		return false
 	}
 	store := kv.Assume(c.nc, c.storeOptions())
-	if _, err := store.Read(ctx, policy.ConfigKey()); !errors.Is(err, kv.ErrNoBucket) || len(c.remote().AllNodes(ctx)) > 0 {
+	if _, err := store.Read(ctx, policy.ConfigKey()); !errors.Is(err, kv.ErrNoBucket) || len(c.AllNodes(ctx)) > 0 {
 		return false
 	}
 	r.external, r.onlyCandidates = true, true
@@ -353,7 +354,7 @@ func (f *doctorFlags) checkUnusedServer(ctx context.Context, c *client, r *clust
 		Name: "JetStream", Result: doctor.Warning, Detail: fmt.Sprintf("works, but nothing of cluster %q has run here yet", f.cluster),
 		Hint: "check --cluster, or start regent run. Nodes also need a cookie: regent cookie init",
 	})
-	r.checks = append(r.checks, doctor.Limits(ctx, c.conn, store)...)
+	r.checks = append(r.checks, doctor.Limits(ctx, c.Conn, store)...)
 	return true
 }
 
@@ -366,18 +367,18 @@ func (f *doctorFlags) checkNodes(ctx context.Context, c *client, doc *status.Doc
 	var store, copies, clocks []doctor.Check
 	var all sync.WaitGroup
 	all.Go(func() {
-		defer waitsFor(ctx, step{text: "the nodes, whose clocks are compared"})()
-		clocks = doctor.Clocks(ctx, c.svc.Call, r.up, f.measure)
+		defer waitsFor(ctx, remote.Wait{Text: "the nodes, whose clocks are compared"})()
+		clocks = doctor.Clocks(ctx, c.Service.Call, r.up, f.measure)
 	})
 	all.Go(func() {
 		var voters []node.Name
 		if store, voters = f.checkStore(ctx, c, doc); voters == nil {
 			voters = doc.Quorum.Voters
 		}
-		copies = doctor.Copies(ctx, doc, voters, c.svc.Status)
+		copies = doctor.Copies(ctx, doc, voters, c.Service.Status)
 	})
 	all.Go(func() { r.voters = c.voterAddresses(ctx, doc.Quorum) })
-	answers := doctor.Examine(ctx, c.svc.Call, r.up)
+	answers := doctor.Examine(ctx, c.Service.Call, r.up)
 	all.Wait()
 	for _, a := range answers {
 		if a.Machine != nil {
@@ -387,7 +388,7 @@ func (f *doctorFlags) checkNodes(ctx context.Context, c *client, doc *status.Doc
 	if len(replicaChecks(doc)) > 0 { // the troubles say more
 		store = slices.DeleteFunc(store, func(c doctor.Check) bool { return c.Name == "JetStream" && c.Result != doctor.Failed })
 	}
-	r.checks = slices.Concat(r.checks, doctor.Cluster(doc), doctor.Singletons(doc), doctor.Machines(doc, answers), clocks, copies, store, doctor.SlowVoters(ctx, c.svc.Call, doc, r.machines))
+	r.checks = slices.Concat(r.checks, doctor.Cluster(doc), doctor.Singletons(doc), doctor.Machines(doc, answers), clocks, copies, store, doctor.SlowVoters(ctx, c.Service.Call, doc, r.machines))
 }
 
 // nodesThatAreUp returns the nodes that should answer a request, sorted.
@@ -414,7 +415,7 @@ func (f *doctorFlags) checkStore(ctx context.Context, c *client, doc *status.Doc
 }
 
 func (f *doctorFlags) checkAccounts(ctx context.Context, nodes *client) doctor.Check {
-	app := client{target: &target{loginFlags: loginFlags{context: f.appContext}}}
+	app := client{target: &target{loginFlags: loginFlags{context: f.appContext}}, Command: new(remote.Command)}
 	if f.appContext != "" {
 		var err error
 		if app.login, err = app.settings(nats.DefaultURL); err == nil { // never the cookie: that is the login of the nodes
@@ -425,7 +426,7 @@ func (f *doctorFlags) checkAccounts(ctx context.Context, nodes *client) doctor.C
 		}
 		defer app.close()
 	}
-	return doctor.Accounts(ctx, nodes.nc, app.nc, nodes.svc.Cluster)
+	return doctor.Accounts(ctx, nodes.nc, app.nc, nodes.Service.Cluster)
 }
 
 // replicaChecks returns the part of doctor.Cluster that is about the replicas of the records.

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/policy/config"
 )
 
@@ -60,7 +61,7 @@ type erlLine struct {
 
 // parseErl reads flags of erl (one dash, values up to the next flag) and flags of "regent node"
 // (two dashes).
-func parseErl(args []string) (*erlLine, *ExitError) {
+func parseErl(args []string) (*erlLine, *remote.Error) {
 	l := &erlLine{}
 	fs := pflag.NewFlagSet("erl", pflag.ContinueOnError)
 	fs.Usage = func() {} // cobra prints the help
@@ -107,7 +108,7 @@ func flagLength(fs *pflag.FlagSet, args []string) int {
 	return len(args)
 }
 
-func (l *erlLine) flag(name string, values []string) *ExitError {
+func (l *erlLine) flag(name string, values []string) *remote.Error {
 	switch name {
 	case "-sname":
 		return singleValue(name, values, &l.flags.sname)
@@ -141,7 +142,7 @@ func (l *erlLine) flag(name string, values []string) *ExitError {
 }
 
 // otherFlag ignores or refuses a flag of erl that regent doesn't have.
-func (l *erlLine) otherFlag(name string, values []string) *ExitError {
+func (l *erlLine) otherFlag(name string, values []string) *remote.Error {
 	if why, ok := ignoredWithWarning[name]; ok {
 		l.warnings = append(l.warnings, name+" has no effect: "+why)
 	}
@@ -184,9 +185,9 @@ var ignoredWithWarning = map[string]string{
 }
 
 // addParams parses the values of a flag as KEY TERM pairs.
-func (l *erlLine) addParams(name string, values []string) *ExitError {
+func (l *erlLine) addParams(name string, values []string) *remote.Error {
 	if len(values) == 0 || len(values)%2 != 0 {
-		return usage("erl", "%s needs pairs of a key and a term", name).withHint("for example -kernel sync_nodes_timeout 5000")
+		return usage("erl", "%s needs pairs of a key and a term", name).WithHint("for example -kernel sync_nodes_timeout 5000")
 	}
 	for pair := range slices.Chunk(values, 2) {
 		p, err := config.ParseParam(name[1:], pair[0], pair[1])
@@ -198,24 +199,24 @@ func (l *erlLine) addParams(name string, values []string) *ExitError {
 	return nil
 }
 
-func (l *erlLine) addEval(values []string) *ExitError {
+func (l *erlLine) addEval(values []string) *remote.Error {
 	var expr string
 	if err := singleValue("-eval", values, &expr); err != nil {
 		return err
 	}
 	calls, err := parseEval(expr)
 	if err != nil {
-		return &ExitError{Code: exitUsage, What: "-eval", Err: err, Hint: "-eval understands " + evalList}
+		return &remote.Error{Code: exitUsage, What: "-eval", Err: err, Hint: "-eval understands " + evalList}
 	}
 	l.flags.eval = append(l.flags.eval, calls...)
 	return nil
 }
 
-func notUnderstoodError(flag, hint string) *ExitError {
-	return usage("erl", "%s is not understood", flag).withHint(hint)
+func notUnderstoodError(flag, hint string) *remote.Error {
+	return usage("erl", "%s is not understood", flag).WithHint(hint)
 }
 
-func singleValue(name string, values []string, dst *string) *ExitError {
+func singleValue(name string, values []string, dst *string) *remote.Error {
 	switch {
 	case len(values) == 0:
 		return usage("erl", "%s needs a value", name)
@@ -226,7 +227,7 @@ func singleValue(name string, values []string, dst *string) *ExitError {
 	return atMostValues(1, name+" "+values[0], values)
 }
 
-func atMostValues(n int, flag string, values []string) *ExitError {
+func atMostValues(n int, flag string, values []string) *remote.Error {
 	if len(values) > n {
 		return usage("erl", "unexpected argument %q after %s", values[n], flag)
 	}

@@ -154,18 +154,18 @@ func (f *follower) followStore(ctx context.Context) error {
 
 // followNodes shows the events in the nodes' own files until the quorum is back or ctx ends.
 func (f *follower) followNodes(ctx context.Context, doc *status.Document) error {
-	events, missing := f.remote().HistoryFromNodes(ctx, doc, f.filter, audit.FromCopy, audit.FromJournal)
+	events, missing := f.HistoryFromNodes(ctx, doc, f.filter, audit.FromCopy, audit.FromJournal)
 	err := f.showPast(events)
 	f.warnMissing(missing)
 	for err == nil && bus.Sleep(ctx, time.Second) {
-		if doc, _ = f.orders.QuickStatus(ctx); doc == nil {
+		if doc, _ = f.QuickStatus(ctx); doc == nil {
 			continue
 		}
 		if doc.Quorum.OK {
 			fmt.Fprintln(f.command.ErrOrStderr(), "regent: the quorum is back. The events that were missing follow")
 			break
 		}
-		events, _ = f.remote().HistoryFromNodes(ctx, doc, f.filter, audit.FromJournal)
+		events, _ = f.HistoryFromNodes(ctx, doc, f.filter, audit.FromJournal)
 		err = f.showPast(events)
 	}
 	return err

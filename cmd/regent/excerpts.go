@@ -9,6 +9,7 @@ import (
 	"unicode"
 
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/standby/rehearsal"
@@ -26,7 +27,7 @@ func (c *client) excerpts(ctx context.Context, doc *status.Document, wanted []ex
 	if !c.mayReadLogs() {
 		return nil
 	}
-	return c.remote().Excerpts(ctx, doc, wanted)
+	return c.Excerpts(ctx, doc, wanted)
 }
 
 // excerptsOfTroubles explains the apps that fail the check.
@@ -48,15 +49,15 @@ var commandsWithLastLines = []string{
 
 // addLastLines completes the error of such a command with the output of the apps that the error or the command line names.
 func (c *client) addLastLines(err error, began time.Time) {
-	e, ok := errors.AsType[*ExitError](err)
+	e, ok := errors.AsType[*remote.Error](err)
 	if !ok || e.Code != exitFailed || !slices.Contains(commandsWithLastLines, c.command.Name()) || !c.mayReadLogs() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(c.command.Context(), 2*service.AskMax) // --timeout may have passed
 	defer cancel()
-	doc, _ := c.remote().FirstStatus(ctx, c.remote().NearNodes(), service.AskMax) // the command has its own error already
+	doc, _ := c.FirstStatus(ctx, c.NearNodes(), service.AskMax) // the command has its own error already
 	if doc == nil {
-		doc, _ = c.remote().FirstStatus(ctx, c.remote().AllNodes(ctx), service.AskMax)
+		doc, _ = c.FirstStatus(ctx, c.AllNodes(ctx), service.AskMax)
 	}
 	if doc == nil {
 		return

@@ -16,6 +16,7 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/cmd/regent/internal/doctor"
 	"github.com/regent/regent/cmd/regent/internal/nodefile"
+	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/status"
 )
@@ -58,7 +59,7 @@ const natsNeeds = "The NATS servers need version 2.12 or later, JetStream for th
 func (s *setup) checkServers(ctx context.Context, cookie []byte) (waits bool, _ error) {
 	a, err := s.settings("")
 	if err != nil {
-		return false, usage(title(s.command), "nats: %w", err).withHint("correct the key nats. Each machine needs the files that it names")
+		return false, usage(title(s.command), "nats: %w", err).WithHint("correct the key nats. Each machine needs the files that it names")
 	}
 	if cookie == nil && s.cookie.missingFile() != "" && !a.HasLogin() {
 		return true, nil
@@ -66,7 +67,7 @@ func (s *setup) checkServers(ctx context.Context, cookie []byte) (waits bool, _ 
 	try := s.target
 	try.cookie.Value, try.quiet = strings.TrimRight(string(cookie), "\r\n"), true
 	c, err := try.dial(ctx, forFullAccess)
-	if e, failed := errors.AsType[*ExitError](err); failed && errors.Is(err, bus.ErrRefused) && !a.HasLogin() && !cred.ForeignCertificate(err) {
+	if e, failed := errors.AsType[*remote.Error](err); failed && errors.Is(err, bus.ErrRefused) && !a.HasLogin() && !cred.ForeignCertificate(err) {
 		e.Hint = hintAccounts + ". Then run this command again. If the servers have streams but no accounts, first read the warning at the top of the accounts"
 		return false, errors.Join(e, s.printAccounts(try.cookie))
 	} else if err != nil {

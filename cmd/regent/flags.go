@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/regent/regent/manager/remote"
 )
 
 // group returns a command that only has subcommands. Without a subcommand it prints its help.
@@ -38,8 +40,8 @@ func title(cmd *cobra.Command) string {
 }
 
 // withHelp adds a hint to read the command's help, unless the error already has a hint.
-func withHelp(cmd *cobra.Command, err *ExitError) *ExitError {
-	return err.withHint(cmp.Or(err.Hint, "see "+cmd.CommandPath()+" --help"))
+func withHelp(cmd *cobra.Command, err *remote.Error) *remote.Error {
+	return err.WithHint(cmp.Or(err.Hint, "see "+cmd.CommandPath()+" --help"))
 }
 
 // flagsInUse matches the end of a usage line, from its first flag on.

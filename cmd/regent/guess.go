@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -164,7 +165,7 @@ func similarFlag(cmd *cobra.Command, typed string) string {
 
 // suggestNode changes the hint of a failed command if the user has named a node that the cluster does not know.
 func (t *target) suggestNode(ctx context.Context, args []string, err error) {
-	e, ok := errors.AsType[*ExitError](err)
+	e, ok := errors.AsType[*remote.Error](err)
 	typed := typedNodes(t.command, args)
 	if !ok || len(typed) == 0 || errors.Is(err, errTimeout) || e.Code != exitFailed && !errors.Is(err, node.ErrName) {
 		return
@@ -177,7 +178,7 @@ func (t *target) suggestNode(ctx context.Context, args []string, err error) {
 		return
 	}
 	defer c.close()
-	doc, err := c.status(ctx)
+	doc, err := c.AwaitStatus(ctx)
 	if err != nil {
 		return
 	}

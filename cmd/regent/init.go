@@ -22,6 +22,7 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/cmd/regent/internal/doctor"
 	"github.com/regent/regent/cmd/regent/internal/nodefile"
+	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/manager/unstable"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
@@ -63,7 +64,7 @@ and starts the service, as "regent init" does.`,
 		Args:    cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
-				return usage("join", "give the token on standard input: other users can see arguments").withHint("run regent join, and paste the token. Delete it from your shell's history")
+				return usage("join", "give the token on standard input: other users can see arguments").WithHint("run regent join, and paste the token. Delete it from your shell's history")
 			}
 			i, err := readToken(cmd)
 			if err != nil {
@@ -109,7 +110,7 @@ func (s *setup) locate(cmd *cobra.Command, _ []string) (err error) {
 	case os.Getuid() == 0:
 		s.dir, s.data, s.sudo = filepath.Dir(serviceCookie), "/var/lib/regent", "sudo "
 	case s.systemd:
-		return usage(title(cmd), "only root may use the files of the service").withHint("run the command with sudo. For a node of your own, add --dir DIR")
+		return usage(title(cmd), "only root may use the files of the service").WithHint("run the command with sudo. For a node of your own, add --dir DIR")
 	default:
 		s.dir, err = os.UserHomeDir()
 		s.dir = filepath.Join(s.dir, ".config", "regent")
@@ -137,7 +138,7 @@ func (s *setup) load(name string, file []byte, inUse bool) (err error) {
 	if fmt.Fprint(s.command.ErrOrStderr(), c.String()); c.errors > 0 {
 		return usage(title(s.command), "errors found: %d", c.errors)
 	} else if len(s.config.Nodes()) == 0 {
-		return usage(title(s.command), "%s names no node", name).withHint("name the machines, as in servers: [regent@a, regent@b, regent@c]")
+		return usage(title(s.command), "%s names no node", name).WithHint("name the machines, as in servers: [regent@a, regent@b, regent@c]")
 	}
 	return nil
 }
@@ -154,9 +155,9 @@ func (s *setup) install(source string, i invitation) error {
 	})
 	if len(own) == 0 {
 		return usage(title(s.command), "%s is in no list of %s, which names %s", cmp.Or(string(s.self), "the host name "+host), source, status.JoinFirst(s.config.Nodes(), 10, ", ")).
-			withHint("add this machine to the file. If it has another name there, add --node NODE")
+			WithHint("add this machine to the file. If it has another name there, add --node NODE")
 	} else if s.self = own[0]; len(own) > 1 {
-		return usage(title(s.command), "this machine has several nodes: %s", status.Join(own, ", ")).withHint("choose one with --node NODE, and give each its own --dir")
+		return usage(title(s.command), "this machine has several nodes: %s", status.Join(own, ", ")).WithHint("choose one with --node NODE, and give each its own --dir")
 	}
 	name := []string{map[bool]string{false: "--sname", true: "--name"}[s.self.Long()], string(s.self)}
 	files := map[string][]byte{s.file: i.file, s.cookie.File: i.cookie}
@@ -221,7 +222,7 @@ func isSample(file []byte) bool {
 func (s *setup) keepNew(files map[string][]byte) error {
 	belongs := func(path, has string) error {
 		return failure(title(s.command), "this machine already belongs to a cluster: %s has %s. Nothing was changed", path, has).
-			withHint("to change settings, run: " + s.line("apply", "FILE") + ". To leave that cluster, see the end of docs/unattended.md")
+			WithHint("to change settings, run: " + s.line("apply", "FILE") + ". To leave that cluster, see the end of docs/unattended.md")
 	}
 	for _, path := range []string{s.cookie.File, s.file, s.env} {
 		old, err := os.ReadFile(path)
@@ -232,9 +233,9 @@ func (s *setup) keepNew(files map[string][]byte) error {
 		case text == nil, bytes.Equal(bytes.TrimSpace(old), bytes.TrimSpace(text)), path == s.env && bytes.Contains(old, []byte(s.self)):
 			delete(files, path)
 		case path == s.env:
-			return failure(title(s.command), "%s does not name this node", path).withHint("edit that file. It needs " + string(text))
+			return failure(title(s.command), "%s does not name this node", path).WithHint("edit that file. It needs " + string(text))
 		case s.cookie.missingFile() != "":
-			return failure(title(s.command), "%s exists, and has other contents. Nothing was changed", path).withHint("rename that file, and run this command again")
+			return failure(title(s.command), "%s exists, and has other contents. Nothing was changed", path).WithHint("rename that file, and run this command again")
 		default:
 			return belongs(path, "other contents")
 		}
@@ -257,7 +258,7 @@ func (s *setup) checkVoters(ctx context.Context, joins, isNew bool) error {
 	addresses = slices.DeleteFunc(addresses, func(a config.Address) bool { return !slices.Contains(voters, a.Node) })
 	for i, check := range doctor.Ports(ctx, addresses, voters, s.self, !isNew) {
 		if n := string(addresses[i].Node); check.Result == doctor.Failed {
-			return failure(what, "%s. Does a node run here already?", check.Detail).withHint(check.Hint)
+			return failure(what, "%s. Does a node run here already?", check.Detail).WithHint(check.Hint)
 		} else if n != string(s.self) && check.Result == doctor.OK {
 			running = append(running, n)
 		} else if n != string(s.self) {
@@ -268,17 +269,17 @@ func (s *setup) checkVoters(ctx context.Context, joins, isNew bool) error {
 	case err != nil || !isNew && (!joins || len(silent) == 0):
 		return err
 	case isNew && isVoter && s.systemd && net.ParseIP(host) != nil && !(peer{host: host}).isThisMachine() && !bytes.Contains(env, []byte("--listen")):
-		return usage(what, "the file gives %s the address %s, which this machine does not have", s.self, host).withHint("correct the file on all machines")
+		return usage(what, "the file gives %s the address %s, which this machine does not have", s.self, host).WithHint("correct the file on all machines")
 	case !joins && s.cookie.missingFile() == "": // a script has put the same cookie on all machines, and starts them in any order
 	case !joins && !isVoter:
-		return usage(what, "%s is no voter", s.self).withHint("begin on the machine of " + status.Join(voters, " or ") + ", and let this one join")
+		return usage(what, "%s is no voter", s.self).WithHint("begin on the machine of " + status.Join(voters, " or ") + ", and let this one join")
 	case !joins && len(running) > 0:
-		return failure(what, "%s runs, so the cluster exists already", running[0]).withHint("run there: " + s.inviteLine(s.self.Host()))
+		return failure(what, "%s runs, so the cluster exists already", running[0]).WithHint("run there: " + s.inviteLine(s.self.Host()))
 	case !joins || len(running) > 0:
 	case len(silent) == 0:
-		return usage(what, "%s is the only voter in the file, so it would start a second cluster", s.self).withHint("name the present voters in servers, and make a new token")
+		return usage(what, "%s is the only voter in the file, so it would start a second cluster", s.self).WithHint("name the present voters in servers, and make a new token")
 	case s.systemd:
-		return failure(what, "no other voter can be reached. %s", strings.Join(silent, "; ")).withHint(hintPorts)
+		return failure(what, "no other voter can be reached. %s", strings.Join(silent, "; ")).WithHint(hintPorts)
 	default: // without systemd, the user may start all nodes later
 		s.warn("no other voter can be reached. "+strings.Join(silent, "; "), "start these nodes too, and open their ports in the firewall")
 	}
@@ -293,7 +294,7 @@ func systemctl(ctx context.Context, args ...string) (string, error) {
 // startService starts the node, and waits until it has joined or needs other machines.
 func (s *setup) startService(ctx context.Context) error {
 	_ = printf(s.command, "starting the service, and waiting for the node\n")
-	defer waitsFor(ctx, step{text: "the service to start"})()
+	defer waitsFor(ctx, remote.Wait{Text: "the service to start"})()
 	invocation := func() string { id, _ := systemctl(ctx, "show", "--value", "--property=InvocationID"); return id }
 	said, failed := systemctl(ctx, "enable", "--now")
 	run := invocation()
@@ -302,7 +303,7 @@ func (s *setup) startService(ctx context.Context) error {
 	}
 	_ = exec.CommandContext(ctx, "journalctl", "--sync").Run() // the node's last lines may still be on their way
 	log, _ := exec.Command("journalctl", "--output=cat", "--lines=2", "_SYSTEMD_INVOCATION_ID="+run).Output()
-	return failure(title(s.command), "the service has failed: %s", cmp.Or(string(log), said)).withHint("systemd keeps starting it. See: sudo journalctl -u regent")
+	return failure(title(s.command), "the service has failed: %s", cmp.Or(string(log), said)).WithHint("systemd keeps starting it. See: sudo journalctl -u regent")
 }
 
 // findOwnNode reports whether the node runs. The command then uses its server, whatever else runs here or $NATS_URL says.
@@ -320,7 +321,7 @@ func (s *setup) findOwnNode() bool {
 
 // await waits until the node has joined or needs other machines. It returns false if the node does not run.
 func (s *setup) await(ctx context.Context, runs func() bool) (done bool, err error) {
-	defer waitsFor(ctx, step{text: string(s.self) + " to join the cluster"})()
+	defer waitsFor(ctx, remote.Wait{Text: string(s.self) + " to join the cluster"})()
 	for !done && runs() && bus.Sleep(ctx, retryPause) {
 		if s.findOwnNode() {
 			done, err = s.report(ctx)
@@ -328,7 +329,7 @@ func (s *setup) await(ctx context.Context, runs func() bool) (done bool, err err
 	}
 	if !done && ctx.Err() != nil {
 		_ = printf(s.command, "%s", s.state)
-		return true, failure(title(s.command), "the node has not joined yet, and keeps trying: %w", context.Cause(ctx)).withHint("read the node's log, and run: " + s.line("doctor"))
+		return true, failure(title(s.command), "the node has not joined yet, and keeps trying: %w", context.Cause(ctx)).WithHint("read the node's log, and run: " + s.line("doctor"))
 	}
 	return done, err
 }
@@ -344,7 +345,7 @@ func (s *setup) report(ctx context.Context) (done bool, _ error) {
 	}
 	defer c.close()
 	waiterOf(ctx).connected(c)
-	d, err := c.svc.Status(ctx, s.self)
+	d, err := c.Service.Status(ctx, s.self)
 	if err != nil {
 		return false, nil
 	}
@@ -378,7 +379,7 @@ func (s *setup) report(ctx context.Context) (done bool, _ error) {
 		}
 	}
 	if done && len(closed) > 0 {
-		return true, failure(title(s.command), "a port is closed: %s", strings.Join(closed, "; ")).withHint(hintPorts)
+		return true, failure(title(s.command), "a port is closed: %s", strings.Join(closed, "; ")).WithHint(hintPorts)
 	} else if done {
 		err = printf(s.command, "%s\nNext, run:\n  %s\n", s.state, cmp.Or(strings.Join(next, "\n  "), s.line("doctor")))
 	}

@@ -31,7 +31,7 @@ The token is as secret as the cookie, and is valid until you replace the cookie.
 			cookie, noCookie := os.ReadFile(s.cookie.File)
 			file, noFile := os.ReadFile(s.file)
 			if err := cmp.Or(noCookie, noFile); err != nil {
-				return failure("invite", "%w", err).withHint("run this on a machine of the cluster. For a new cluster, run first: regent init FILE")
+				return failure("invite", "%w", err).WithHint("run this on a machine of the cluster. For a new cluster, run first: regent init FILE")
 			} else if err := s.load(s.file, file, true); err != nil {
 				return err
 			} else if isTerminal(cmd.OutOrStdout()) {
@@ -77,11 +77,11 @@ func parseToken(input []byte) (found invitation, _ error) {
 		case found.cookie == nil:
 			found = i
 		case found.token() != m[0]:
-			return invitation{}, usage("join", "the input has two different tokens").withHint("paste only one of them")
+			return invitation{}, usage("join", "the input has two different tokens").WithHint("paste only one of them")
 		}
 	}
 	if found.cookie == nil {
-		return found, usage("join", "%s", problem).withHint(hint)
+		return found, usage("join", "%s", problem).WithHint(hint)
 	}
 	return found, nil
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/manager/remote"
 )
 
 // loginFlags say how to reach NATS and how to log in. Nodes and commands have the same flags.
@@ -171,7 +172,7 @@ func (s cookieSource) LoadExisting() (cred.Cookie, error) {
 	if errors.Is(err, os.ErrNotExist) {
 		path, _ := s.path()
 		const hint = "copy the cluster's cookie file there, or name it with --cookie-file"
-		return c, usage("cookie file "+path, "%w", os.ErrNotExist).withHint(hint)
+		return c, usage("cookie file "+path, "%w", os.ErrNotExist).WithHint(hint)
 	}
 	return c, cookieError(err)
 }
@@ -253,7 +254,7 @@ func cookieError(err error) error {
 	if err == nil {
 		return nil
 	}
-	e := &ExitError{Code: exitUsage, Err: err}
+	e := &remote.Error{Code: exitUsage, Err: err}
 	switch {
 	case errors.Is(err, cred.ErrCookieReadable):
 		e.Hint = "run chmod 0400 on this file. If it is a mounted secret, mount it with mode 0400, or with 0440 and a group that only this user has. " +

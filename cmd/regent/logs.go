@@ -85,7 +85,7 @@ type nodeLog struct {
 
 func (r *logReader) read(ctx context.Context, app policy.App) (err error) {
 	begun := time.Now()
-	doc, a, err := r.orders.AppStatus(ctx, app)
+	doc, a, err := r.AppStatus(ctx, app)
 	if err != nil {
 		return err
 	}
@@ -101,10 +101,10 @@ func (r *logReader) read(ctx context.Context, app policy.App) (err error) {
 	switch {
 	case err != nil, r.follow, ctx.Err() != nil:
 	case len(names) == 0:
-		return failure("logs", "no node has sent its log lines").withHint("start the node again, or read logs/" + string(app) + " in its data directory")
+		return failure("logs", "no node has sent its log lines").WithHint("start the node again, or read logs/" + string(app) + " in its data directory")
 	case !answered:
 		const hint = "check the nodes with: regent status. If your login or the accounts of your external NATS are older than this command, renew them with: regent cookie creds"
-		return &ExitError{Code: exitFailed, What: "logs", Err: errors.New("no node has sent its log lines"), Hint: hint}
+		return &remote.Error{Code: exitFailed, What: "logs", Err: errors.New("no node has sent its log lines"), Hint: hint}
 	case r.lines == 0:
 		fmt.Fprintln(r.command.ErrOrStderr(), "regent: no line matches")
 	}
@@ -112,7 +112,7 @@ func (r *logReader) read(ctx context.Context, app policy.App) (err error) {
 		r.query = policy.LogQuery{Since: begun}
 	}
 	for r.follow && err == nil && bus.Sleep(ctx, retryPause) {
-		err = r.round(ctx, slices.DeleteFunc(r.remote().AllNodes(ctx), r.excludes))
+		err = r.round(ctx, slices.DeleteFunc(r.AllNodes(ctx), r.excludes))
 	}
 	return err
 }
@@ -123,7 +123,7 @@ func (r *logReader) excludes(n node.Name) bool { return r.only != "" && n != r.o
 // the app's list, because the list may have changed.
 func (r *logReader) chooseNodes(doc *status.Document) (names []node.Name, _ error) {
 	if r.only != "" && doc.FindNode(r.only).Name == "" {
-		return nil, requestError(r.only, service.VerbLogs, service.ErrNoNode)
+		return nil, remote.RequestError(r.only, service.VerbLogs, service.ErrNoNode)
 	}
 	for _, n := range doc.Nodes {
 		switch _, listed := r.app.Permitted[n.Name]; {
@@ -163,7 +163,7 @@ func (r *logReader) round(ctx context.Context, names []node.Name) error {
 	err := out.Flush()
 	for _, l := range logs {
 		if service.Code(l.err) == service.CodeForbidden {
-			return requestError(l.name, service.VerbLogs, l.err)
+			return remote.RequestError(l.name, service.VerbLogs, l.err)
 		}
 		if l.page.Warning != "" && l.warning == "" && ctx.Err() == nil {
 			warnf(r.command, "%s: %s", l.name, status.PlainText(l.page.Warning))
@@ -193,7 +193,7 @@ func (r *logReader) fetch(ctx context.Context, l *nodeLog) {
 	request := service.Request{Verb: service.VerbLogs, App: r.app.Name, LogQuery: *cmp.Or(l.query, &r.query)}
 	remote.Await(ctx, func() bool {
 		l.page = policy.LogPage{Warning: l.page.Warning}
-		l.err = r.svc.Call(ctx, l.name, request, &l.page)
+		l.err = r.Service.Call(ctx, l.name, request, &l.page)
 		return service.Code(l.err) != service.CodeUnavailable
 	})
 	switch {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/proc"
+	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/policy/node"
 )
 
@@ -91,10 +92,10 @@ func messageCommand(do func(*partner, context.Context, []string) error, cmd *cob
 		}
 		return t.run(forFullAccess, func(ctx context.Context, c *client) error {
 			if cmd.Name() != "remsh" {
-				defer waitsFor(ctx, step{node: n})()
+				defer waitsFor(ctx, remote.Wait{Node: n})()
 			}
 			r := &partner{node: n, in: cmd.InOrStdin(), out: cmd.OutOrStdout(), errOut: cmd.ErrOrStderr()}
-			leave, err := r.join(c.nc, c.svc.Cluster)
+			leave, err := r.join(c.nc, c.Service.Cluster)
 			if err != nil {
 				return err
 			}
@@ -145,7 +146,7 @@ func messageError(command string, n node.Name, err error) error {
 	if err == nil {
 		return nil
 	}
-	e := &ExitError{Code: exitFailed, What: command + " " + string(n), Err: err}
+	e := &remote.Error{Code: exitFailed, What: command + " " + string(n), Err: err}
 	switch {
 	case errors.Is(err, proc.ErrName):
 		e.Code = exitUsage

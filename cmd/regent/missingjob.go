@@ -36,7 +36,7 @@ func (f *runFlags) reportMissingJob(ctx context.Context, name string, cause erro
 		job := f.job
 		job.WindowIsDefault, job.Waited = !f.command.Flags().Changed("window"), time.Since(began)
 		missing := candidate.Missing{Name: self.Name, Node: self.Self, At: policy.TimeOf(began), Text: cause.Error()}
-		if err := c.remote().Store().ReportMissing(ctx, job, missing); errors.Is(err, kv.ErrNoBucket) {
+		if err := c.Store().ReportMissing(ctx, job, missing); errors.Is(err, kv.ErrNoBucket) {
 			cancel() // there is no history either
 		} else if err != nil {
 			warnf(f.command, "regent status may not show this failure: %v", err)
@@ -49,7 +49,7 @@ func (f *runFlags) reportMissingJob(ctx context.Context, name string, cause erro
 	remote.Await(ctx, func() bool {
 		attempt, cancel := context.WithTimeout(ctx, time.Second) // an election can swallow a request
 		defer cancel()
-		_, err := c.remote().History().Append(attempt, event)
+		_, err := c.History().Append(attempt, event)
 		return !unavailable(err)
 	})
 }

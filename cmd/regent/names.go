@@ -56,7 +56,7 @@ func quietStatus(cmd *cobra.Command) *status.Document {
 		return nil
 	}
 	defer c.close()
-	doc, _ := c.orders.StatusEvenWithoutNodes(ctx)
+	doc, _ := c.StatusEvenWithoutNodes(ctx)
 	return doc
 }
 

@@ -105,7 +105,7 @@ func newContext(name string) (path, dir string, err error) {
 	}
 	if old, _, err := loadContext(path); !errors.Is(err, errNoContext) && !strings.HasPrefix(old.Description, madeByRegent) {
 		const hint = "choose another name, or remove the old context first with: nats context rm NAME"
-		return "", "", failure("cookie creds", "%s exists, and regent did not make it", path).withHint(hint)
+		return "", "", failure("cookie creds", "%s exists, and regent did not make it", path).WithHint(hint)
 	}
 	return path, filepath.Join(filepath.Dir(path), "..", "regent", name), nil
 }

@@ -53,7 +53,7 @@ func newNetSubcommand(verb, done, short, long string) *cobra.Command {
 				if on, err = c.nodeOrLocal(on); err != nil {
 					return err
 				}
-				if err := c.ask(ctx, on, service.Request{Verb: verb, Node: n}, nil); err != nil {
+				if err := c.Ask(ctx, on, service.Request{Verb: verb, Node: n}, nil); err != nil {
 					return err
 				}
 				return printf(cmd, "%s %s %s\n", n, done, on)

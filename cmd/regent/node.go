@@ -24,6 +24,7 @@ import (
 	"github.com/regent/regent/internal/host/spool"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/manager/local/samehost"
+	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/manager/unstable"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
@@ -157,7 +158,7 @@ func (f *nodeFlags) run(cmd *cobra.Command) error {
 	if err := f.loadConfig(ctx, hosts); errors.Is(err, errInterrupted) {
 		return nil
 	} else if err != nil {
-		return &ExitError{Code: exitUsage, What: "configuration", Err: err}
+		return &remote.Error{Code: exitUsage, What: "configuration", Err: err}
 	}
 	flags := f.login
 	f.NATSFor = func(c *config.Config) (manager.Access, error) { return new(flags.withFile(c.NATS)).forNode() }
@@ -185,12 +186,12 @@ func (f *nodeFlags) run(cmd *cobra.Command) error {
 		f.Logger.Warn("configuration", args...)
 	}
 	if pid := f.nodeFile().Twin(); pid != 0 && f.NATS.Server == "" { // with other ports in its files, the node would never meet its twin
-		return &ExitError{Code: manager.ExitDuplicate, What: "node " + f.Name, Err: fmt.Errorf("%w: it is in use (by pid %d)", unstable.ErrNameTaken, pid), Hint: "a node with this name runs on this machine already"}
+		return &remote.Error{Code: manager.ExitDuplicate, What: "node " + f.Name, Err: fmt.Errorf("%w: it is in use (by pid %d)", unstable.ErrNameTaken, pid), Hint: "a node with this name runs on this machine already"}
 	}
 	f.ReadConfig = f.rereader(hosts)
 	n, err := manager.New(f.Options)
 	if err != nil {
-		return &ExitError{Code: exitUsage, What: "node " + f.Name, Err: err}
+		return &remote.Error{Code: exitUsage, What: "node " + f.Name, Err: err}
 	}
 	manager.Protect()
 	var background sync.WaitGroup
@@ -217,7 +218,7 @@ func (f *nodeFlags) run(cmd *cobra.Command) error {
 			}
 			exit.Hint = made
 		}
-		return &ExitError{Code: exit.Code, What: "node " + f.Name, Err: errors.New(exit.Reason), Hint: exit.Hint}
+		return &remote.Error{Code: exit.Code, What: "node " + f.Name, Err: errors.New(exit.Reason), Hint: exit.Hint}
 	}
 	return nil
 }

@@ -98,9 +98,9 @@ func (f *notifyFlags) execute(cmd *cobra.Command, command []string) (err error) 
 	f.Cluster, f.Connect = f.cluster, func(ctx context.Context) (_ remote.Client, err error) {
 		if c, err = f.dial(ctx, forFullAccess); err == nil {
 			c.onRefused.Store(&stop)
-			return c.remote(), nil
+			return c.Client, nil
 		}
-		if e, ok := errors.AsType[*ExitError](err); ok && e.Code == exitNoCluster {
+		if e, ok := errors.AsType[*remote.Error](err); ok && e.Code == exitNoCluster {
 			err = fmt.Errorf("%w: %s", notify.ErrNoCluster, e.Hint)
 		}
 		return remote.Client{}, err
@@ -158,7 +158,7 @@ func (f *notifyFlags) chooseEvents() error {
 			f.Filter.Types = nil
 			return nil
 		case !slices.Contains(audit.EventTypes, kind) && !notice.IsOwn(kind):
-			return usage("--events", "there is no event %q", name).withHint("the events are: " + status.Join(audit.EventTypes, ", "))
+			return usage("--events", "there is no event %q", name).WithHint("the events are: " + status.Join(audit.EventTypes, ", "))
 		default:
 			f.Filter.Types = append(f.Filter.Types, kind)
 		}

@@ -29,8 +29,8 @@ func (s *story) onScreen(a explain.Action) (p remote.Preview, text string) {
 	cmd.SetContext(s.Context())
 	t.bindLogin(cmd)
 	err := t.run(forRequests, func(ctx context.Context, c *client) error {
-		p = remote.NewWatcher(c.remote()).Look(ctx, 0).Preview(a)
-		order, err := c.remote().Confirm(ctx, a, p.Seal())
+		p = remote.NewWatcher(c.Client).Look(ctx, 0).Preview(a)
+		order, err := c.Confirm(ctx, a, p.Seal())
 		if err != nil {
 			return err
 		}

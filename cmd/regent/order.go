@@ -72,7 +72,7 @@ func (f *orderFlags) prepare(then func(context.Context, *client, *remote.Order) 
 				return err
 			}
 		}
-		o, err := c.orders.Prepare(ctx, f.Action)
+		o, err := c.Prepare(ctx, f.Action)
 		if err != nil {
 			return err
 		}

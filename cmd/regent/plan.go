@@ -53,7 +53,7 @@ To preview a change of the configuration, run: regent apply FILE --dry-run`,
 // parseNodeList returns the nodes of a flag, sorted. There must be at least one.
 func parseNodeList(flag string, names []string) (nodes []node.Name, _ error) {
 	if len(names) == 0 {
-		return nil, usage(flag, "name at least one node").withHint("to list the nodes, run: regent nodes")
+		return nil, usage(flag, "name at least one node").WithHint("to list the nodes, run: regent nodes")
 	}
 	for _, name := range names {
 		n, err := node.Parse(name)

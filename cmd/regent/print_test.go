@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/explain"
@@ -190,7 +191,7 @@ func TestExitCodesOfCommands(t *testing.T) {
 		{fmt.Errorf("%w (%v)", errTimeout, time.Second), exitFailed, "regent: start on a@h: not done in time (1s)"},
 	} {
 		var out bytes.Buffer
-		code := report(&out, requestError("a@h", "start", tt.err))
+		code := report(&out, remote.RequestError("a@h", "start", tt.err))
 		first, _, _ := strings.Cut(out.String(), "\n")
 		if code != tt.code || first != tt.text {
 			t.Errorf("%v: exit %d, %q; want %d, %q", tt.err, code, first, tt.code, tt.text)
@@ -234,10 +235,9 @@ func TestEqualErrorsArePrintedOnce(t *testing.T) {
 	nodes := []node.Name{"a@h", "b@h", "c@h"}
 	var errs []error
 	for i, text := range []string{"start failed: boom", "busy", "start failed: a@h: boom"} {
-		errs = append(errs, requestError(nodes[i], "start", errors.New(text)))
+		errs = append(errs, remote.RequestError(nodes[i], "start", errors.New(text)))
 	}
-	mergeEqualErrors(nodes, errs)
-	if got := joinErrors(errs).Error(); got != "start on a@h, c@h: start failed: a@h: boom\nstart on b@h: busy" {
+	if got := remote.JoinOfNodes(nodes, errs).Error(); got != "start on a@h, c@h: start failed: a@h: boom\nstart on b@h: busy" {
 		t.Error(got)
 	}
 }

@@ -71,7 +71,7 @@ The exit code is 0 if all standbys have passed, and 1 if one has failed or was s
 func (f *rehearseFlags) rehearse(ctx context.Context, c *client) error {
 	say := func(format string, n node.Name) { fmt.Fprintf(f.command.ErrOrStderr(), format, f.app, n) }
 	r := remote.Rehearsal{
-		Command: c.orders, App: f.app, Drained: f.drained,
+		Command: c.Command, App: f.app, Drained: f.drained,
 		Tries:   func(n node.Name) { say("rehearsing %s on %s\n", n) },
 		Returns: func(home node.Name) { say("waiting until %s is back on %s\n", home) },
 	}

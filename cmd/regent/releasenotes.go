@@ -98,7 +98,7 @@ func serversOf(c *config.Config) (urls []string) {
 // statusAfterHandOver waits a moment for apps that are on their way to another node.
 func (c *client) statusAfterHandOver(ctx context.Context, notes []unitNote) (doc *status.Document, err error) {
 	remote.AwaitWithin(ctx, handOverMax, func() bool {
-		doc, err = c.status(ctx)
+		doc, err = c.AwaitStatus(ctx)
 		return err != nil || !slices.ContainsFunc(notes, func(n unitNote) bool { return isOnItsWay(doc.FindApp(n.App)) })
 	})
 	return doc, err

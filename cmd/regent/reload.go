@@ -15,6 +15,7 @@ import (
 
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/manager/unstable"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
@@ -107,7 +108,7 @@ func (f *reloadFlags) reload(ctx context.Context, c *client) error {
 	}
 	plans := c.planReloads(ctx, nodes)
 	if !f.all && plans[0].err == nil && plans[0].Plan == "" {
-		return failure("reload on "+string(nodes[0]), "%s", readsNoFiles).withHint("restart the node")
+		return failure("reload on "+string(nodes[0]), "%s", readsNoFiles).WithHint("restart the node")
 	}
 	if err := showReloads(f.command, plans, nodePlan.text); err != nil {
 		return err
@@ -116,7 +117,7 @@ func (f *reloadFlags) reload(ctx context.Context, c *client) error {
 	if slices.ContainsFunc(plans, func(p nodePlan) bool { return p.has(config.Unusable) }) {
 		unusable = failure("reload", "an app could not start with its new settings, so it keeps the old ones")
 	}
-	doc, err := c.status(ctx)
+	doc, err := c.AwaitStatus(ctx)
 	if err != nil {
 		return err
 	}
@@ -159,10 +160,10 @@ func refuseFailedSettings(doc *status.Document, plans []nodePlan) error {
 			if hasThem && slices.ContainsFunc(plans, func(p nodePlan) bool { return p.changes(a.Name) }) {
 				if a.State == status.AppStarting && a.Node == n {
 					return failure("", "nothing was changed: %s is still starting on %s", a.Name, n).
-						withHint("wait until it runs, then run the command again. To watch it, run: regent status --watch")
+						WithHint("wait until it runs, then run the command again. To watch it, run: regent status --watch")
 				}
 				return failure("", "nothing was changed: %s does not work on %s, which has reloaded its files already. See: regent why %[1]s", a.Name, n).
-					withHint("fix the files on all machines. If the files are not the cause, reload each node with: regent reload --on NODE")
+					WithHint("fix the files on all machines. If the files are not the cause, reload each node with: regent reload --on NODE")
 			}
 		}
 	}
@@ -189,12 +190,12 @@ func sideEffects(doc *status.Document, plans []nodePlan) (text string, moves boo
 func (f *reloadFlags) nodes(ctx context.Context, c *client) ([]node.Name, error) {
 	if !f.all {
 		n, err := c.nodeOrLocal(f.node)
-		if e, ok := errors.AsType[*ExitError](err); ok {
+		if e, ok := errors.AsType[*remote.Error](err); ok {
 			e.Hint = "run: regent reload --all, or choose a node with --on NODE"
 		}
 		return []node.Name{n}, err
 	}
-	doc, err := c.status(ctx)
+	doc, err := c.AwaitStatus(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -216,7 +217,7 @@ func answeringNodes(doc *status.Document) []node.Name {
 // planReloads asks the nodes what a reload would do. It changes nothing.
 func (c *client) planReloads(ctx context.Context, nodes []node.Name) []nodePlan {
 	return async.Map(nodes, func(n node.Name) (p nodePlan) {
-		p.node, p.err = n, c.ask(ctx, n, service.Request{Verb: service.VerbReload}, &p.ReloadReply)
+		p.node, p.err = n, c.Ask(ctx, n, service.Request{Verb: service.VerbReload}, &p.ReloadReply)
 		p.readDetails()
 		return p
 	})
@@ -240,16 +241,16 @@ func showReloads(cmd *cobra.Command, plans []nodePlan, textOf func(nodePlan) str
 	nodesWith := map[string][]node.Name{}
 	for _, p := range plans {
 		what := title(cmd) + " on " + string(p.node)
-		switch e, _ := errors.AsType[*ExitError](p.err); {
+		switch e, _ := errors.AsType[*remote.Error](p.err); {
 		case e != nil && errors.Is(e, service.ErrNoNode):
-			errs = append(errs, e.withHint("the node is down. Nothing was changed. See: regent nodes"))
+			errs = append(errs, e.WithHint("the node is down. Nothing was changed. See: regent nodes"))
 		case p.err != nil:
 			errs = append(errs, p.err)
 		case len(p.Errors) > 0 && p.detailed:
-			errs = append(errs, usage(what, "%s", strings.Join(p.Errors, "; ")).withHint("nothing was changed. Fix the file, and run the command again"))
+			errs = append(errs, usage(what, "%s", strings.Join(p.Errors, "; ")).WithHint("nothing was changed. Fix the file, and run the command again"))
 		case len(p.Errors) > 0:
 			errs = append(errs, usage(what, "%s: the configuration has an error", strings.Join(p.Errors, ", ")).
-				withHint("nothing was changed. The log of that node has the message. Or run on its machine: regent config check FILE"))
+				WithHint("nothing was changed. The log of that node has the message. Or run on its machine: regent config check FILE"))
 		default:
 			text := textOf(p)
 			if nodesWith[text] = append(nodesWith[text], p.node); len(nodesWith[text]) == 1 && text != "" {
@@ -260,7 +261,7 @@ func showReloads(cmd *cobra.Command, plans []nodePlan, textOf func(nodePlan) str
 	for _, text := range texts {
 		errs = append(errs, printf(cmd, "%s:%s\n", status.Join(nodesWith[text], ", "), text))
 	}
-	return joinErrors(errs)
+	return remote.Join(errs)
 }
 
 const readsNoFiles = "the node has no files that it can read again"
@@ -316,7 +317,7 @@ func confirm(cmd *cobra.Command, question string) error {
 		return nil
 	}
 	if in, ok := cmd.InOrStdin().(*os.File); !ok || !isTerminal(in) {
-		return failure(title(cmd), "nothing was changed: there is no terminal to ask %q", question).withHint("to agree, add --yes")
+		return failure(title(cmd), "nothing was changed: there is no terminal to ask %q", question).WithHint("to agree, add --yes")
 	}
 	if !isYes(readAnswer(cmd.Context(), cmd, question+" [y/N] ")) {
 		return failure(title(cmd), "nothing was changed")
@@ -343,9 +344,9 @@ func (c *client) applyReloads(ctx context.Context, plans []nodePlan) error {
 	order := append(restarting, slices.DeleteFunc(plans, nodePlan.restarts)...)
 	for i, p := range order {
 		var done service.ReloadReply
-		err := c.ask(ctx, p.node, service.Request{Verb: service.VerbReload, Plan: p.Plan}, &done)
+		err := c.Ask(ctx, p.node, service.Request{Verb: service.VerbReload, Plan: p.Plan}, &done)
 		if err == nil && done.Failure != "" {
-			err = failure("reload on "+string(p.node), "the node has the new settings, but an app did not start again: %s", done.Failure).withHint("fix the file, and run the command again. See: regent status")
+			err = failure("reload on "+string(p.node), "the node has the new settings, but an app did not start again: %s", done.Failure).WithHint("fix the file, and run the command again. See: regent status")
 		}
 		if err != nil {
 			for _, left := range order[i+1:] {

@@ -90,7 +90,7 @@ func (f *doctorFlags) writeReport(ctx context.Context, file string) error {
 		err = cred.WriteSecret(file, packed)
 	}
 	if err != nil {
-		return failure("report", "write %s: %w", file, err).withHint("name a file in another directory. Run: regent report /tmp/report.tar.gz")
+		return failure("report", "write %s: %w", file, err).WithHint("name a file in another directory. Run: regent report /tmp/report.tar.gz")
 	}
 	return printf(f.command, "wrote %s\n%s", file, a.Summary())
 }
@@ -101,7 +101,7 @@ func checkReportFile(file string) error {
 	if err != nil || info.Mode().IsRegular() && (info.Size() == 0 || isReport(file)) {
 		return nil
 	}
-	return failure("report", "%s exists and is not a report", file).withHint("choose another name. To name a configuration, use --config FILE")
+	return failure("report", "%s exists and is not a report", file).WithHint("choose another name. To name a configuration, use --config FILE")
 }
 
 func isReport(file string) bool {
@@ -156,7 +156,7 @@ func fileName[T ~string](name T) string {
 
 // addCluster adds all parts that come from the running cluster.
 func (c *client) addCluster(ctx context.Context, a *support.Archive) error {
-	doc, err := c.status(ctx)
+	doc, err := c.AwaitStatus(ctx)
 	if err != nil {
 		a.Lacks("status, machines and why", err)
 	}
@@ -189,7 +189,7 @@ func (c *client) addNodes(ctx context.Context, a *support.Archive, doc *status.D
 	defer all.Wait()
 	for _, n := range up {
 		all.Go(func() {
-			if own, err := c.svc.Status(ctx, n); err != nil {
+			if own, err := c.Service.Status(ctx, n); err != nil {
 				a.Lacks("status of "+string(n), err)
 			} else {
 				a.AddJSON("status/"+fileName(n)+".json", support.Status(own))
@@ -201,7 +201,7 @@ func (c *client) addNodes(ctx context.Context, a *support.Archive, doc *status.D
 			a.Lacks("status and machine of "+string(n.Name), fmt.Errorf("the node's state is %s", n.State))
 		}
 	}
-	for _, answer := range doctor.Examine(ctx, c.svc.Call, up) {
+	for _, answer := range doctor.Examine(ctx, c.Service.Call, up) {
 		if answer.Machine == nil {
 			a.Lacks("machine of "+string(answer.Node), errors.New(answer.Unexamined().Detail))
 		} else {

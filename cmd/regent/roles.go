@@ -10,6 +10,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/node"
 )
@@ -18,7 +19,7 @@ import (
 // decide whether the login has expired, because the clock of this machine may be wrong.
 func (t *target) checkRole() error {
 	who := t.who
-	e := &ExitError{Code: exitRefused, What: title(t.command)}
+	e := &remote.Error{Code: exitRefused, What: title(t.command)}
 	switch least := cmp.Or(t.needs, access.Role(t.command.Annotations[leastRole])); {
 	case who.Cluster != "" && who.Cluster != t.cluster:
 		e.Err = fmt.Errorf("the login of %s is for another cluster: %s", who.Name, who.Cluster)
@@ -59,7 +60,7 @@ func (t *target) newLoginHint(r access.Role) string {
 func (t *target) expired() bool { return !t.who.Expires.IsZero() && time.Now().After(t.who.Expires) }
 
 func (t *target) refusedError(err error) error {
-	e := &ExitError{Code: exitRefused, What: "connect", Err: err}
+	e := &remote.Error{Code: exitRefused, What: "connect", Err: err}
 	switch {
 	case errors.Is(err, nats.ErrSecureConnWanted):
 		e.Hint = "this server does not use TLS. Your login was not sent. Name a server with TLS: --server tls://HOST:4222"

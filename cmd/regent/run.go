@@ -20,6 +20,7 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/manager/local/samehost"
+	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/manager/singleton/campaign"
 	"github.com/regent/regent/manager/singleton/foreground"
 	"github.com/regent/regent/policy"
@@ -125,11 +126,11 @@ func (e commandExit) Error() string { return fmt.Sprint("exit code ", int(e)) }
 // asRunFailure gives all errors of regent one exit code, because the low codes belong to the command.
 func asRunFailure(err error) error {
 	if code, ok := errors.AsType[commandExit](err); ok || err == nil {
-		return &ExitError{Code: int(code), Err: code}
+		return &remote.Error{Code: int(code), Err: code}
 	}
-	e, ok := errors.AsType[*ExitError](err)
+	e, ok := errors.AsType[*remote.Error](err)
 	if !ok {
-		e = &ExitError{Err: err}
+		e = &remote.Error{Err: err}
 	}
 	if e.Code < exitElsewhere {
 		e.Code = exitRunFailed
@@ -261,23 +262,23 @@ func (f *runFlags) exitFor(end candidate.End, r foreground.Result, signalled err
 	case end.Reason == candidate.Elsewhere && f.silent:
 		return commandExit(exitElsewhere)
 	case end.Reason == candidate.Elsewhere:
-		return &ExitError{Code: exitElsewhere, Err: errors.New(end.Text), Hint: end.Hint}
+		return &remote.Error{Code: exitElsewhere, Err: errors.New(end.Text), Hint: end.Hint}
 	case end.Reason == candidate.GaveUp:
 		return endError(end)
 	case end.Reason == candidate.Finished && r.Hung:
-		return &ExitError{Code: exitHung, Err: errors.New("the command " + r.Text)}
+		return &remote.Error{Code: exitHung, Err: errors.New("the command " + r.Text)}
 	case end.Reason == candidate.Finished && r.Late:
-		return &ExitError{Code: r.Code, Err: errors.New("the command " + r.Text)}
+		return &remote.Error{Code: r.Code, Err: errors.New("the command " + r.Text)}
 	case end.Reason == candidate.Finished && r.Outcome != "":
 		return commandExit(r.Code)
 	case signalled != nil:
 		return signalled
 	}
-	return &ExitError{Code: r.Code, Err: errors.New("the command " + r.Text)}
+	return &remote.Error{Code: r.Code, Err: errors.New("the command " + r.Text)}
 }
 
 func endError(end candidate.End) error {
-	return &ExitError{Code: exitRunFailed, Err: errors.New(end.Text), Hint: end.Hint}
+	return &remote.Error{Code: exitRunFailed, Err: errors.New(end.Text), Hint: end.Hint}
 }
 
 // failureOf returns the error that has ended ctx, or nil.
@@ -347,7 +348,7 @@ func findProgram(name string) (string, error) {
 	case err == nil, errors.Is(err, exec.ErrDot):
 		return path, nil
 	case errors.Is(err, exec.ErrNotFound), errors.Is(err, fs.ErrNotExist):
-		e := &ExitError{Code: foreground.ExitNotFound, What: name, Err: errors.New("command not found")}
+		e := &remote.Error{Code: foreground.ExitNotFound, What: name, Err: errors.New("command not found")}
 		if strings.Contains(name, " ") {
 			e.Hint = "there is no shell. Give each argument by itself, or use: sh -c 'COMMAND'"
 		}
@@ -356,7 +357,7 @@ func findProgram(name string) (string, error) {
 	for errors.Unwrap(err) != nil {
 		err = errors.Unwrap(err)
 	}
-	return "", &ExitError{Code: foreground.ExitCannotExecute, What: name, Err: fmt.Errorf("can't be executed: %w", err)}
+	return "", &remote.Error{Code: foreground.ExitCannotExecute, What: name, Err: fmt.Errorf("can't be executed: %w", err)}
 }
 
 // shellWords returns a command as somebody would type it.

@@ -13,6 +13,7 @@ import (
 	"github.com/regent/regent/cmd/regent/internal/doctor"
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/kv"
+	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/manager/singleton/campaign"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/candidate"
@@ -61,7 +62,7 @@ func (f *runFlags) connectForRun(ctx context.Context, fail context.CancelCauseFu
 	}
 	if notice.Stop(); err != nil {
 		stopVoter()
-		if e, ok := errors.AsType[*ExitError](err); ok && e.Code == exitNoCluster && f.namedServer() == "" {
+		if e, ok := errors.AsType[*remote.Error](err); ok && e.Code == exitNoCluster && f.namedServer() == "" {
 			e.Hint = "name a NATS with --server URL, or three machines with --peers HOST1,HOST2,HOST3. Or " + e.Hint
 		} else if ok && e.Code == exitNoCluster && !bus.NoGreeting(e.Err) {
 			e.Hint = "check the address, and that a NATS server runs there"
@@ -94,16 +95,16 @@ func (f *runFlags) connectForRun(ctx context.Context, fail context.CancelCauseFu
 }
 
 func (s *runStore) defaultLease() time.Duration {
-	if s.onVoters() {
+	if s.OnVoters() {
 		return policy.EmbeddedTTL
 	}
 	return policy.ExternalTTL
 }
 
 func (s *runStore) options() campaign.Options {
-	o := kv.Options{Cluster: s.cluster, APIPrefix: s.apiPrefix, Recreate: !s.onVoters()} // voters make their own bucket
-	o.Alternate, o.AlternateFailed = s.conn.Alternate, s.conn.AlternateFailed
-	if s.cookieKeys != nil && !s.onVoters() {
+	o := kv.Options{Cluster: s.cluster, APIPrefix: s.APIPrefix, Recreate: !s.OnVoters()} // voters make their own bucket
+	o.Alternate, o.AlternateFailed = s.Conn.Alternate, s.Conn.AlternateFailed
+	if s.cookieKeys != nil && !s.OnVoters() {
 		o.Fingerprint, o.Accepted = s.cookieKeys.Fingerprint(), s.cookieKeys.Fingerprints()
 	}
 	return campaign.Options{Conn: s.nc, Store: o}
@@ -111,7 +112,7 @@ func (s *runStore) options() campaign.Options {
 
 // wardenLogin puts the candidate's own server last, because that server may die with the candidate.
 func (s *runStore) wardenLogin() []byte {
-	login := s.conn.Access()
+	login := s.Conn.Access()
 	if urls := login.URLs(); login.Embedded && len(urls) > 1 {
 		login = login.At(append(slices.DeleteFunc(urls[1:], func(url string) bool { return url == urls[0] }), urls[0])...)
 	}
@@ -121,7 +122,7 @@ func (s *runStore) wardenLogin() []byte {
 // tryOtherCookie reads the cookie files again after a refusal, because the cluster may have a new cookie. If there
 // are two files, the candidate tries them in turn. It reports whether the login has changed.
 func (s *runStore) tryOtherCookie(refusedSince time.Time) bool {
-	current := s.conn.Access().Cookie()
+	current := s.Conn.Access().Cookie()
 	if current == nil {
 		return false
 	}
@@ -144,7 +145,7 @@ func (s *runStore) tryOtherCookie(refusedSince time.Time) bool {
 // distributed apps in the store.
 func (s *runStore) refuseLocalApp(ctx context.Context, name policy.App, fail context.CancelCauseFunc) {
 	awaitBriefly(func() {
-		doc, _ := s.remote().FirstStatus(ctx, s.remote().NearNodes(), compareMax)
+		doc, _ := s.FirstStatus(ctx, s.NearNodes(), compareMax)
 		if a := doc.FindApp(name); a != nil && a.Local() {
 			fail(campaign.Failure(candidate.IsApp(name, status.Join(slices.Compact(slices.Sorted(slices.Values(append(a.StartedOn, doc.Node)))), ", "))))
 		}
@@ -160,7 +161,7 @@ func awaitBriefly(check func()) {
 // keeps looking in the background.
 func (s *runStore) lookForSecondCluster(ctx context.Context, fail context.CancelCauseFunc) {
 	var firstRound sync.WaitGroup
-	for _, url := range s.conn.Servers() {
+	for _, url := range s.Conn.Servers() {
 		if url != s.nc.ConnectedUrl() {
 			firstRound.Add(1)
 			go s.compareWith(ctx, url, sync.OnceFunc(firstRound.Done), fail)
@@ -173,7 +174,7 @@ func (s *runStore) compareWith(ctx context.Context, url string, compared func(),
 	defer compared()
 	ctx, cancel := context.WithTimeout(ctx, compareMax)
 	defer cancel()
-	other, err := bus.Dial(ctx, s.conn.Access().At(url), bus.Options{Name: clientName, Once: true})
+	other, err := bus.Dial(ctx, s.Conn.Access().At(url), bus.Options{Name: clientName, Once: true})
 	if err != nil {
 		return
 	}

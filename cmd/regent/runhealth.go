@@ -16,7 +16,7 @@ const healthForms = `write http://localhost:8080/health, tcp://localhost:8080 or
 // parseHealth reads --health with the reader of the nodes, so both have the same rules and defaults.
 func parseHealth(text string) (policy.Check, error) {
 	wrong := func(why string) (policy.Check, error) {
-		return policy.Check{}, usage("--health", "%s", why).withHint(healthForms)
+		return policy.Check{}, usage("--health", "%s", why).WithHint(healthForms)
 	}
 	text = strings.TrimSpace(text)
 	kind, rest, _ := strings.Cut(text, ":")

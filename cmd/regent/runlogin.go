@@ -16,15 +16,15 @@ import (
 // checkLogin refuses a login with which the candidate could never take over. It would look like a standby until it is needed.
 func (s *runStore) checkLogin(ctx context.Context, name policy.App) error {
 	switch {
-	case !s.onVoters():
-		if subject := doctor.DeniedRecord(ctx, s.nc, s.svc.Cluster, s.apiPrefix, name); subject != "" {
-			return failure("", "%w: this login may not publish to %s", kv.ErrNoRights, subject).withHint("grant the permissions for one worker that docs/nats.md lists")
+	case !s.OnVoters():
+		if subject := doctor.DeniedRecord(ctx, s.nc, s.Service.Cluster, s.APIPrefix, name); subject != "" {
+			return failure("", "%w: this login may not publish to %s", kv.ErrNoRights, subject).WithHint("grant the permissions for one worker that docs/nats.md lists")
 		}
-	case s.apiPrefix != "":
-		return failure("", "the voters of a cluster have no JetStream domain").withHint("leave out --js-domain, or take it out of the context")
+	case s.APIPrefix != "":
+		return failure("", "the voters of a cluster have no JetStream domain").WithHint("leave out --js-domain, or take it out of the context")
 	case s.authority == nil && !s.reachesVoter(ctx):
 		return failure("", "this login can't reach the records of cluster %q: it is for an app, for the system account, or for another cluster", s.cluster).
-			withHint("check --cluster. On voters, regent run needs the cookie, or a login with all rights: regent cookie creds --dir DIR")
+			WithHint("check --cluster. On voters, regent run needs the cookie, or a login with all rights: regent cookie creds --dir DIR")
 	}
 	return nil
 }
@@ -41,7 +41,7 @@ func (s *runStore) reachesVoter(ctx context.Context) bool {
 		if _, err := kv.Bind(ctx, s.nc, s.storeOptions()); !errors.Is(err, kv.ErrNoBucket) {
 			return true
 		}
-		if _, err := s.svc.Status(ctx, node.Name(s.nc.ConnectedServerName())); !errors.Is(err, service.ErrNoNode) {
+		if _, err := s.Service.Status(ctx, node.Name(s.nc.ConnectedServerName())); !errors.Is(err, service.ErrNoNode) {
 			return true
 		}
 	}

@@ -70,7 +70,7 @@ func parsePeers(list []string) (peers []peer, _ error) {
 		peers = append(peers, peer{a, strings.Trim(a.Host, "[]")})
 	}
 	if len(peers) != 3 && len(peers) != 5 {
-		return nil, usage("--peers", "expected three or five hosts, because a majority must survive the loss of one").withHint("use the same list on all machines")
+		return nil, usage("--peers", "expected three or five hosts, because a majority must survive the loss of one").WithHint("use the same list on all machines")
 	}
 	return peers, nil
 }
@@ -135,7 +135,7 @@ func (f *runFlags) joinPeers(ctx context.Context, fail context.CancelCauseFunc) 
 	if _, err := f.cookie.LoadExisting(); errors.Is(err, os.ErrNotExist) {
 		path, _ := f.cookie.path()
 		const hint = "on one machine, run: regent cookie init. Then copy the file to the other machines"
-		return nil, usage("--peers", "all peers need the same cookie, and %s does not exist", path).withHint(hint)
+		return nil, usage("--peers", "all peers need the same cookie, and %s does not exist", path).WithHint(hint)
 	}
 	if voter.Config, err = peersConfig(peers); err != nil {
 		return nil, err

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/explain"
@@ -62,7 +63,7 @@ With --only, the troubles of other apps and of their nodes don't count.`,
 		RunE: func(_ *cobra.Command, names []string) error {
 			switch {
 			case only && len(names) == 0:
-				return usage("--only", "needs --check and the name of an app").withHint("run: regent status --check APP --only")
+				return usage("--only", "needs --check and the name of an app").WithHint("run: regent status --check APP --only")
 			case check:
 				return t.checkStatus(names, only)
 			case watch && interval <= 0:
@@ -201,7 +202,7 @@ func (t *target) checkStatus(names []string, only bool) error {
 			err = errors.New("an app does not serve its clients")
 		}
 	}
-	return &ExitError{Code: int(verdict.Level), What: "status", Err: err}
+	return &remote.Error{Code: int(verdict.Level), What: "status", Err: err}
 }
 
 func checkText(troubles trouble.List) string {

@@ -57,7 +57,7 @@ func (c *client) pollLastEvents(ctx context.Context, interval time.Duration, las
 	ctx = context.WithValue(ctx, waiterKey{}, &waiter{}) // the command does not wait for the history
 	filter := kv.EventFilter{Since: time.Now().Add(-watchedAge)}
 	for ok := true; ok; ok = bus.Sleep(ctx, max(interval, time.Second)) {
-		events, _, err := c.remote().History().Newest(ctx, filter, 0, 10*watchedEvents)
+		events, _, err := c.History().Newest(ctx, filter, 0, 10*watchedEvents)
 		if events = audit.Timeline(events); err != nil {
 			events, _, _ = c.historyByTime(ctx, filter) // also works without a quorum
 		}

@@ -13,8 +13,8 @@ import (
 )
 
 func (c *client) storeOptions() kv.Options {
-	own := c.authority != nil && c.apiPrefix == "" // the account of a role has a prefix
-	return kv.Options{Cluster: c.cluster, APIPrefix: c.apiPrefix, Node: clientName, WaitFor: reachMax, AttemptMax: kv.SlowLink, OwnAccount: own}
+	own := c.authority != nil && c.APIPrefix == "" // the account of a role has a prefix
+	return kv.Options{Cluster: c.cluster, APIPrefix: c.APIPrefix, Node: clientName, WaitFor: reachMax, AttemptMax: kv.SlowLink, OwnAccount: own}
 }
 
 // withStore opens the store and calls use(). It retries after a short outage.
@@ -36,7 +36,7 @@ func (c *client) history(ctx context.Context, f kv.EventFilter, last lastEvents)
 		return err
 	})
 	if lost, ok := errors.AsType[noQuorumError](err); ok {
-		events, missing := c.remote().HistoryFromNodes(ctx, lost.doc, f, audit.FromCopy, audit.FromJournal)
+		events, missing := c.HistoryFromNodes(ctx, lost.doc, f, audit.FromCopy, audit.FromJournal)
 		return events, missing, nil
 	}
 	return events, nil, err
@@ -48,13 +48,13 @@ func (c *client) storedHistory(ctx context.Context, f kv.EventFilter, last lastE
 		if err != nil {
 			return err
 		}
-		defer waitsFor(ctx, step{text: "the history"})()
+		defer waitsFor(ctx, remote.Wait{Text: "the history"})()
 		events, err = last.read(ctx, history, f) // each request has a time limit, but a long history has none
 		return err
 	})
 	if cause := context.Cause(ctx); err != nil && len(events) > 0 && errors.Is(cause, errTimeout) {
 		const hint = "the history may be long, or the link slow. Raise --timeout"
-		err = &ExitError{Code: exitNoCluster, What: title(c.command), Err: fmt.Errorf("%w, after %d events", cause, len(events)), Hint: hint}
+		err = &remote.Error{Code: exitNoCluster, What: title(c.command), Err: fmt.Errorf("%w, after %d events", cause, len(events)), Hint: hint}
 	}
 	return events, err
 }
@@ -71,7 +71,7 @@ func (c *client) historyByTime(ctx context.Context, f kv.EventFilter) ([]audit.E
 // retry calls try() again while the store is unavailable, for at most service.QuorumMax. The error
 // has an exit code.
 func (c *client) retry(ctx context.Context, try func(context.Context) error) error {
-	defer waitsFor(ctx, step{text: "the store"})()
+	defer waitsFor(ctx, remote.Wait{Text: "the store"})()
 	ctx, cancel := context.WithTimeoutCause(ctx, service.QuorumMax, service.ErrNoQuorum)
 	defer cancel()
 	var err error
@@ -100,13 +100,13 @@ func (c *client) unlessNoQuorum(ctx context.Context, use func(context.Context) e
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	go func() {
-		if doc := c.orders.AwaitQuorumLoss(ctx); doc != nil {
+		if doc := c.AwaitQuorumLoss(ctx); doc != nil {
 			cancel(noQuorumError{doc})
 		}
 	}()
 	err := use(ctx)
 	if lost, ok := errors.AsType[noQuorumError](context.Cause(ctx)); ok && err != nil {
-		return &ExitError{Code: exitNoCluster, What: title(c.command), Err: lost}
+		return &remote.Error{Code: exitNoCluster, What: title(c.command), Err: lost}
 	}
 	return err
 }

@@ -33,13 +33,13 @@ Before t and d change anything, they show what will happen, and ask.`,
   NO_COLOR=1 regent top --creds ~/alice`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !isTerminal(cmd.OutOrStdout()) || os.Getenv("TERM") == "dumb" {
-				return usage("top", "this command needs a terminal").withHint("over ssh, add -t. For a script, run: regent status --watch")
+				return usage("top", "this command needs a terminal").WithHint("over ssh, add -t. For a script, run: regent status --watch")
 			}
 			return t.run(forRequests, func(ctx context.Context, c *client) (err error) {
 				ctx, end := c.cancelOnLoginRefusal(ctx, &err)
 				defer end()
 				o := top.Options{MayAct: slices.Contains(c.role().Verbs(), service.VerbTakeover), Colours: acceptsEscapes(cmd.OutOrStdout())}
-				return top.Run(ctx, top.Remote{Watcher: remote.NewWatcher(c.remote()), User: userName(), MayReadLogs: c.mayReadLogs()}, o)
+				return top.Run(ctx, top.Remote{Watcher: remote.NewWatcher(c.Client), User: userName(), MayReadLogs: c.mayReadLogs()}, o)
 			})
 		},
 	}

@@ -69,7 +69,7 @@ func (f *runFollower) follow(ctx context.Context) error {
 		f.print(ctx, log)
 		if result.Outcome == "" {
 			var err error
-			if result, err = f.orders.RunResult(ctx, f.app.Name, f.started, f.ended); err != nil {
+			if result, err = f.RunResult(ctx, f.app.Name, f.started, f.ended); err != nil {
 				return err
 			}
 			known = time.Now()
@@ -78,7 +78,7 @@ func (f *runFollower) follow(ctx context.Context) error {
 		case result.Outcome != "" && (f.ended || time.Since(known) > lastLinesMax):
 			return f.exit(result)
 		case !bus.Sleep(ctx, retryPause):
-			return failure("trigger", "%v. The run goes on", context.Cause(ctx)).withHint("to see its result, run: regent why " + string(f.app.Name))
+			return failure("trigger", "%v. The run goes on", context.Cause(ctx)).WithHint("to see its result, run: regent why " + string(f.app.Name))
 		}
 	}
 }

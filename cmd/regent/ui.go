@@ -94,7 +94,7 @@ func (f *uiFlags) listen() (*web.Listener, string, error) {
 		l, err = web.Listen("127.0.0.1:0", f.exposure)
 	}
 	if err != nil {
-		return nil, "", failure("ui", "%w", err).withHint("choose another address with --http HOST:PORT")
+		return nil, "", failure("ui", "%w", err).WithHint("choose another address with --http HOST:PORT")
 	}
 	url, err := l.URL()
 	if err == nil && f.exposure.Cert == "" && !l.Addr().(*net.TCPAddr).IP.IsLoopback() {
@@ -117,7 +117,7 @@ func (f *uiFlags) serve(ctx context.Context, c *client, l *web.Listener, url str
 	defer page.Close()
 	defer web.Serve(l, page, newLogger(outliveOutput(f.command), journal.TextHandler, nil))()
 	visitor := web.Visitor{
-		Name: cmp.Or(c.who.Name, userName()), User: userName(), Watcher: remote.NewWatcher(c.remote()),
+		Name: cmp.Or(c.who.Name, userName()), User: userName(), Watcher: remote.NewWatcher(c.Client),
 		Role: func() (access.Role, error) { return c.role(), nil },
 	}
 	newLink := func() string {
@@ -143,15 +143,15 @@ func (f *uiFlags) linkToNode(ctx context.Context, c *client) error {
 	defer cancel()
 	token, hash := web.NewToken()
 	var reply service.PageReply
-	if err := c.svc.Call(ctx, f.on, service.Request{Verb: service.VerbStatus, Page: hash}, &reply); err != nil {
-		return requestError(f.on, "ui", err)
+	if err := c.Service.Call(ctx, f.on, service.Request{Verb: service.VerbStatus, Page: hash}, &reply); err != nil {
+		return remote.RequestError(f.on, "ui", err)
 	}
 	link := web.Link(oneLine(reply.URL), token)
 	if err := printf(f.command, "%s\n", link); err != nil {
 		return err
 	}
 	fmt.Fprintln(f.command.ErrOrStderr(), "regent: this link logs one browser in, within ten minutes")
-	if strings.HasPrefix(link, "http://") && !slices.Contains(c.local, f.on) {
+	if strings.HasPrefix(link, "http://") && !slices.Contains(c.Local, f.on) {
 		warnf(f.command, "the page of %s has no TLS, so the link works only on that machine, or through an ssh tunnel", f.on)
 	} else if strings.HasPrefix(link, "http") {
 		f.openBrowser(ctx, link, 5*time.Second)

@@ -53,7 +53,7 @@ To check a file, run "regent config check". To prove the standbys, run "regent r
 					return err
 				}
 				const hint = "docs/reference.md explains each violation. To keep the evidence, use: nats stream backup"
-				return failure("verify", "%s", status.Counted(len(r.Findings), "violation")).withHint(hint)
+				return failure("verify", "%s", status.Counted(len(r.Findings), "violation")).WithHint(hint)
 			})
 		},
 	}

@@ -50,11 +50,11 @@ A majority of the voters must be up. If the majority is lost for good, run: rege
 				if len(args) > 0 {
 					return c.changeVoters(ctx, want, loseData)
 				}
-				report, err := c.orders.VoterReport(ctx)
+				report, err := c.VoterReport(ctx)
 				if err != nil {
 					return err
 				}
-				doc, err := c.status(ctx)
+				doc, err := c.AwaitStatus(ctx)
 				if err != nil {
 					return err
 				}
@@ -73,7 +73,7 @@ func (c *client) voterAddresses(ctx context.Context, q status.Quorum) (all []con
 	ctx, cancel := context.WithTimeout(ctx, 2*service.AskMax)
 	defer cancel()
 	var report voters.Report
-	if len(q.Up) > 0 && c.svc.Call(ctx, q.Up[0], service.Request{Verb: service.VerbVoters}, &report) == nil {
+	if len(q.Up) > 0 && c.Service.Call(ctx, q.Up[0], service.Request{Verb: service.VerbVoters}, &report) == nil {
 		for _, v := range report.Voters {
 			all = append(all, config.Address(v.Seat))
 		}
@@ -82,7 +82,7 @@ func (c *client) voterAddresses(ctx context.Context, q status.Quorum) (all []con
 }
 
 func (c *client) changeVoters(ctx context.Context, want []node.Name, loseData bool) error {
-	report, err := c.orders.ChangeVoters(ctx, want, loseData)
+	report, err := c.ChangeVoters(ctx, want, loseData)
 	if err != nil {
 		return err
 	}
@@ -161,7 +161,7 @@ All apps start again, with much higher epochs. Afterwards, add voters with: rege
   regent recover --yes`,
 		RunE: func(*cobra.Command, []string) error {
 			return t.run(forRequests, func(ctx context.Context, c *client) error {
-				report, err := c.orders.VoterReport(ctx)
+				report, err := c.VoterReport(ctx)
 				if err != nil {
 					return err
 				}
@@ -183,7 +183,7 @@ All apps start again, with much higher epochs. Afterwards, add voters with: rege
 }
 
 func (c *client) recover(ctx context.Context, n node.Name, yes bool) error {
-	plan, err := c.orders.Recover(ctx, n, nil)
+	plan, err := c.Recover(ctx, n, nil)
 	if err != nil {
 		return err
 	}
@@ -191,12 +191,12 @@ func (c *client) recover(ctx context.Context, n node.Name, yes bool) error {
 		return err
 	}
 	if !yes && !c.confirmed(ctx, "Type yes to promise this and to recover: ") {
-		return failure("recover", "not confirmed, so nothing has changed").withHint("to recover without the question, run: regent recover --yes")
+		return failure("recover", "not confirmed, so nothing has changed").WithHint("to recover without the question, run: regent recover --yes")
 	}
-	if plan, err = c.orders.Recover(ctx, n, plan.Removed()); err != nil {
+	if plan, err = c.Recover(ctx, n, plan.Removed()); err != nil {
 		return err
 	}
-	if _, err := c.orders.AwaitVoters(ctx, plan.Voters); err != nil {
+	if _, err := c.AwaitVoters(ctx, plan.Voters); err != nil {
 		return err
 	}
 	return printf(c.command, "Recovered. The voters are now: %s. All apps stop, and start again when the old leases have ended.\n"+

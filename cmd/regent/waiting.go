@@ -30,16 +30,6 @@ const (
 	noticeEvery = 500 * time.Millisecond // how often the reason is checked
 )
 
-// step is one thing that a command waits for. All fields are optional.
-type step struct {
-	text string // completes "waiting for"
-	node node.Name
-	app  policy.App
-	user bool // the command waits for input, or for the reader of its output
-
-	expected bool // only a long copy is worth a notice
-}
-
 // waiter watches one run of a command.
 type waiter struct {
 	target *target // nil if the command does not talk to a cluster
@@ -47,7 +37,7 @@ type waiter struct {
 	stop   func()
 
 	mu     sync.Mutex
-	steps  []*step
+	steps  []*remote.Wait
 	client *client // the oldest open connection
 }
 
@@ -62,7 +52,7 @@ func waiterOf(ctx context.Context) *waiter {
 }
 
 // waitsFor records a step until the caller calls done().
-func waitsFor(ctx context.Context, s step) (done func()) {
+func waitsFor(ctx context.Context, s remote.Wait) (done func()) {
 	w := waiterOf(ctx)
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -70,12 +60,14 @@ func waitsFor(ctx context.Context, s step) (done func()) {
 	return func() {
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		w.steps = slices.DeleteFunc(w.steps, func(other *step) bool { return other == &s })
+		w.steps = slices.DeleteFunc(w.steps, func(other *remote.Wait) bool { return other == &s })
 	}
 }
 
 // waitsForUser suppresses the notices until the caller calls done().
-func waitsForUser(ctx context.Context) (done func()) { return waitsFor(ctx, step{user: true}) }
+func waitsForUser(ctx context.Context) (done func()) {
+	return waitsFor(ctx, remote.Wait{ForUser: true})
+}
 
 func (w *waiter) connected(c *client) {
 	w.mu.Lock()
@@ -85,7 +77,7 @@ func (w *waiter) connected(c *client) {
 	}
 }
 
-func (w *waiter) current() (*client, []*step) {
+func (w *waiter) current() (*client, []*remote.Wait) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.client == nil || w.client.nc.IsClosed() {
@@ -135,7 +127,7 @@ func (w *waiter) watch(ctx context.Context, out io.Writer, endless bool) {
 	for pause := noticeAfter; bus.Sleep(ctx, pause); pause = noticeEvery {
 		c, steps := w.current()
 		wasConnected = wasConnected || c != nil
-		if len(steps) == 0 && (c == nil || endless) || slices.ContainsFunc(steps, func(s *step) bool { return s.user }) {
+		if len(steps) == 0 && (c == nil || endless) || slices.ContainsFunc(steps, func(s *remote.Wait) bool { return s.ForUser }) {
 			continue
 		}
 		reason := w.reason(ctx, c, steps)
@@ -173,23 +165,23 @@ func howToEnd(cmd *cobra.Command, connected bool, timeout time.Duration) string 
 }
 
 // reason asks the cluster why the command has not finished. The result completes "waiting for".
-func (w *waiter) reason(ctx context.Context, c *client, steps []*step) string {
+func (w *waiter) reason(ctx context.Context, c *client, steps []*remote.Wait) string {
 	what, nodes, app := w.subject(steps)
 	if c == nil {
 		return what
 	}
-	if slices.ContainsFunc(steps, func(s *step) bool { return s.expected }) {
-		return c.orders.AwaitedCopies(ctx)
+	if slices.ContainsFunc(steps, func(s *remote.Wait) bool { return s.Expected }) {
+		return c.AwaitedCopies(ctx)
 	}
-	return c.remote().WhyWaiting(ctx, what, nodes, app)
+	return c.WhyWaiting(ctx, what, nodes, app)
 }
 
 // subject returns what the command waits for, from its steps or else from its first argument.
-func (w *waiter) subject(steps []*step) (what string, nodes []node.Name, app policy.App) {
+func (w *waiter) subject(steps []*remote.Wait) (what string, nodes []node.Name, app policy.App) {
 	for _, s := range steps {
-		what, app = cmp.Or(s.text, what), cmp.Or(s.app, app)
-		if s.node != "" && !slices.Contains(nodes, s.node) {
-			nodes = append(nodes, s.node)
+		what, app = cmp.Or(s.Text, what), cmp.Or(s.App, app)
+		if s.Node != "" && !slices.Contains(nodes, s.Node) {
+			nodes = append(nodes, s.Node)
 		}
 	}
 	slices.Sort(nodes)
@@ -212,7 +204,7 @@ func (w *waiter) subject(steps []*step) (what string, nodes []node.Name, app pol
 type progress struct{ command *cobra.Command }
 
 func (progress) Waits(ctx context.Context, w remote.Wait) (done func()) {
-	return waitsFor(ctx, step{text: w.Text, node: w.Node, app: w.App, expected: w.Expected})
+	return waitsFor(ctx, w)
 }
 
 func (p progress) Warns(line string) { warnf(p.command, "%s", line) }

@@ -49,7 +49,7 @@ With --without, the command says what would happen to the app if those nodes wen
 					return err
 				}
 				if without != nil && a.Singleton {
-					return failure("why", "--without does not work for a name of regent run").withHint("the first standby takes over. To see it, run: regent why " + string(app))
+					return failure("why", "--without does not work for a name of regent run").WithHint("the first standby takes over. To see it, run: regent why " + string(app))
 				}
 				if without != nil {
 					if err := remote.CheckNodesExist(doc, without); err != nil {

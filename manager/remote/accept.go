@@ -25,7 +25,7 @@ func (accept) check(o *Order) error {
 		return cmp.Or(CheckNodesExist(o.Before, []node.Name{o.Node}), error(failure("accept", "%s", why)))
 	}
 	if !o.Before.FindNode(o.Node).State.Alive() {
-		return failure("accept", "%s is not up", o.Node).withHint("start regent there")
+		return failure("accept", "%s is not up", o.Node).WithHint("start regent there")
 	}
 	return nil
 }

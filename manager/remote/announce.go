@@ -20,7 +20,7 @@ const clientsMax = announce.Patience + 2*announce.RunMax
 // The status is from before the move, and may be nil.
 func (c *Command) awaitClients(ctx context.Context, before *status.Document, app policy.App, owner node.Name) error {
 	fail := func(format string, args ...any) error {
-		return failure(c.Name, format, args...).withHint("see: regent why " + string(app))
+		return failure(c.Name, format, args...).WithHint("see: regent why " + string(app))
 	}
 	doc := c.StatusOf(ctx, owner)
 	awaited := append(announcers(before, app), announcers(doc, app)...) // a member shows the key only while it runs

@@ -23,7 +23,7 @@ func (c *Command) AwaitStatus(ctx context.Context) (*status.Document, error) {
 	ctx, cancel := context.WithTimeout(ctx, ReachMax)
 	defer cancel()
 	var lastErr error = &Error{
-		Kind: NoCluster, Err: fmt.Errorf("no cluster: no node of cluster %q answers", c.Service.Cluster),
+		Code: NoCluster, Err: fmt.Errorf("no cluster: no node of cluster %q answers", c.Service.Cluster),
 		Hint: "NATS answers, but no node does. Check that nodes run, and that --cluster is right",
 	}
 	nodes, timeout := c.NearNodes(), 4*time.Second // these nodes may hang: leave time for the others

@@ -43,6 +43,7 @@ type Wait struct {
 	Node     node.Name
 	App      policy.App
 	Expected bool // only a long copy is worth a notice
+	ForUser  bool // the command waits for input, or for the reader of its output
 }
 
 func (c *Command) waits(ctx context.Context, w Wait) (done func()) {

@@ -75,10 +75,10 @@ func (o *Order) DrainPlan() (text string, _ error) {
 	steps, cause := explain.StepsOfDrain(doc, policy.Order{Name: string(o.Node), Force: o.Force, LoseData: o.LoseData})
 	text = strings.Join(steps, "\n") + "\n" + quorumWarning(doc, o.Node)
 	if cause != "" {
-		return text, failure("drain", "the drain would be refused").withHint(fmt.Sprintf("to see why, run: regent why %s. To stop such apps, add --force", cause))
+		return text, failure("drain", "the drain would be refused").WithHint(fmt.Sprintf("to see why, run: regent why %s. To stop such apps, add --force", cause))
 	}
 	if staying := staysWithData(doc, o.Node); !o.Force && !o.LoseData && staying != nil {
-		return text, failure("drain", "some apps would stay").withHint(trouble.MoveWithoutLoss(explain.Mover(doc, staying)) + ". To accept the loss, add --lose-data")
+		return text, failure("drain", "some apps would stay").WithHint(trouble.MoveWithoutLoss(explain.Mover(doc, staying)) + ". To accept the loss, add --lose-data")
 	}
 	return text, nil
 }
@@ -188,7 +188,7 @@ func (undrain) await(ctx context.Context, o *Order) error {
 		i := slices.IndexFunc(report.Voters, func(v voters.Voter) bool { return v.Node == n })
 		switch {
 		case ctx.Err() != nil:
-			return failure("undrain", "%s is not drained, but it is no full voter yet: %w", n, context.Cause(ctx)).withHint("stop no other voter now. To go on waiting, run this command again")
+			return failure("undrain", "%s is not drained, but it is no full voter yet: %w", n, context.Cause(ctx)).WithHint("stop no other voter now. To go on waiting, run this command again")
 		case err != nil || i < 0:
 			return err
 		case report.Quorum && report.Voters[i].Complete:
@@ -197,7 +197,7 @@ func (undrain) await(ctx context.Context, o *Order) error {
 		case report.Voters[i].Up:
 			seen = time.Now()
 		case time.Since(seen) > voterDownMax:
-			return failure("undrain", "%s is not drained, but it is down", n).withHint("stop no other voter now. Start that node, and run this command again")
+			return failure("undrain", "%s is not drained, but it is down", n).WithHint("stop no other voter now. Start that node, and run this command again")
 		}
 	}
 }

@@ -16,25 +16,23 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// ErrorKind says what kind of trouble has ended a command. The command line makes its exit code from that.
-type ErrorKind int
-
-// The kinds of an Error.
+// The exit codes that the errors of this package have. The command line has more.
 const (
-	Failed      ErrorKind = iota // any other failure
-	Invalid                      // the request is malformed
-	Forbidden                    // the login lacks the right
-	NoCluster                    // no node answers, or there is no quorum
-	OtherVoters                  // a file names other voters than the cluster has
+	Failed      = 1 // any other failure
+	Invalid     = 2 // the request is malformed
+	Forbidden   = 4 // the login lacks the right
+	NoCluster   = 5 // no node answers, or there is no quorum
+	OtherVoters = 6 // a file names other voters than the cluster has
 )
 
-// Error says why a command has failed, and what the person can do.
+// Error says why a command has failed, and what the person can do. The command line prints "regent: WHAT: ERR", and the hint below it.
 type Error struct {
-	Kind ErrorKind
-	What string    // what the command tried; may be empty
-	Node node.Name // the node that got the request; may be empty
+	Code int    // the exit code; always set it, because 0 means success
+	What string // what the command tried; may be empty
 	Err  error
 	Hint string // may be empty
+
+	LastLines []string // of the apps that have caused it
 }
 
 func (e *Error) Error() string {
@@ -46,24 +44,49 @@ func (e *Error) Error() string {
 
 func (e *Error) Unwrap() error { return e.Err }
 
-func (e *Error) withHint(hint string) *Error {
+// WithHint sets the hint, and returns e.
+func (e *Error) WithHint(hint string) *Error {
 	e.Hint = hint
 	return e
 }
 
 func failure(what, format string, args ...any) *Error {
-	return &Error{What: what, Err: fmt.Errorf(format, args...)}
+	return &Error{Code: Failed, What: what, Err: fmt.Errorf(format, args...)}
 }
 
-// Errors are the failures of several nodes that got the same request.
-type Errors []*Error
-
-func (all Errors) Error() string {
-	var lines []string
-	for _, e := range all {
-		lines = append(lines, e.Error())
+// Join joins errors. The exit code and the hint are those of the first one.
+func Join(errs []error) error {
+	err := errors.Join(errs...)
+	if first, ok := errors.AsType[*Error](err); ok {
+		return &Error{Code: first.Code, Err: err, Hint: first.Hint}
 	}
-	return strings.Join(lines, "\n")
+	return err
+}
+
+// JoinOfNodes is like Join, for one error or nil from each node. One error names all nodes that gave the same answer.
+// Other nodes quote a failure with the name of its node. That counts as the same answer, and is kept.
+func JoinOfNodes(nodes []node.Name, errs []error) error {
+	seen := map[string]*Error{}
+	for i, err := range errs {
+		e, ok := errors.AsType[*Error](err)
+		if !ok {
+			continue
+		}
+		text := e.Err.Error()
+		for _, n := range nodes {
+			text = strings.Replace(text, ": "+string(n)+": ", ": ", 1)
+		}
+		first := seen[text]
+		if first == nil {
+			seen[text] = e
+			continue
+		}
+		first.What, errs[i] = first.What+", "+string(nodes[i]), nil
+		if text != e.Err.Error() {
+			first.Err = e.Err
+		}
+	}
+	return Join(errs)
 }
 
 // ErrTimeout is the cause of a context whose time the person has limited.
@@ -88,24 +111,24 @@ func Describe(err error) string {
 
 const hintNotLoaded = "to list the apps, run: regent apps. If you have just added the app to the files, run: regent apply"
 
-// RequestError adds a kind and a hint to the error of a request to node n.
+// RequestError adds an exit code and a hint to the error of a request to node n.
 func RequestError(n node.Name, verb string, err error) error {
-	e := &Error{What: fmt.Sprintf("%s on %s", verb, n), Node: n, Err: err}
+	e := &Error{Code: Failed, What: fmt.Sprintf("%s on %s", verb, n), Err: err}
 	switch code := service.Code(err); {
 	case err == nil:
 		return nil
 	case errors.Is(err, service.ErrNoQuorum):
-		e.Kind = NoCluster
+		e.Code = NoCluster
 		e.Hint = "a majority of the voters must run and reach one another. To see which are down, run: regent status"
 	case code == service.CodeUnavailable:
-		e.Kind = NoCluster
+		e.Code = NoCluster
 	case code == service.CodeBadRequest:
-		e.Kind = Invalid
+		e.Code = Invalid
 	case code == service.CodeForbidden:
-		e.Kind = Forbidden
+		e.Code = Forbidden
 		e.Hint = "ask somebody who has the cookie to run: regent cookie creds --role ROLE --name NAME --dir DIR"
 	case errors.Is(err, machine.RefuseVoters):
-		e.Kind = OtherVoters
+		e.Code = OtherVoters
 	case errors.Is(err, machine.RefuseNotLoaded):
 		e.Hint = hintNotLoaded
 	case errors.Is(err, service.ErrNoNode):
@@ -172,13 +195,13 @@ func RequireApp(doc *status.Document, app policy.App) (*status.App, error) {
 	}
 	if slices.ContainsFunc(doc.Singletons, func(a status.App) bool { return a.Name == app }) {
 		const hint = "start and stop the processes of regent run instead. To list them, run: regent why "
-		return nil, failure("", "%s belongs to regent run, so the nodes don't control it", app).withHint(hint + string(app))
+		return nil, failure("", "%s belongs to regent run, so the nodes don't control it", app).WithHint(hint + string(app))
 	}
 	if doc.Node == "" {
 		err := fmt.Errorf("no node of cluster %q answers, and %s has not run under regent run", doc.Cluster, app)
-		return nil, &Error{Kind: NoCluster, Err: err, Hint: "start the nodes. Or, on a new NATS, wait: the first candidate starts after one lease"}
+		return nil, &Error{Code: NoCluster, Err: err, Hint: "start the nodes. Or, on a new NATS, wait: the first candidate starts after one lease"}
 	}
-	return nil, &Error{Err: unknownApp(app, doc.Apps), Hint: hintNotLoaded}
+	return nil, &Error{Code: Failed, Err: unknownApp(app, doc.Apps), Hint: hintNotLoaded}
 }
 
 // CheckNodesExist refuses a misspelled node. A forecast would say that nothing happens without that node.
@@ -195,7 +218,7 @@ func CheckNodesExist(d *status.Document, nodes []node.Name) error {
 		if similar := config.MostSimilar(string(n), known); similar != "" {
 			text += fmt.Sprintf(". Did you mean %q?", similar)
 		}
-		return failure("", "%s", text).withHint("to list the nodes, run: regent nodes --known")
+		return failure("", "%s", text).WithHint("to list the nodes, run: regent nodes --known")
 	}
 	return nil
 }
@@ -204,13 +227,13 @@ func CheckNodesExist(d *status.Document, nodes []node.Name) error {
 // not run, and what helps.
 func notRunningError(doc *status.Document, a *status.App, command string) error {
 	why := explain.WhyOf(doc, a)
-	err := failure(command, "%s", why.Now).withHint(why.Rule)
+	err := failure(command, "%s", why.Now).WithHint(why.Rule)
 	if !doc.Quorum.OK {
-		err.Kind = NoCluster
+		err.Code = NoCluster
 	}
 	return err
 }
 
 func noQuorumError(doc *status.Document, command string) error {
-	return &Error{Kind: NoCluster, What: command, Err: errors.New(doc.Quorum.Problem())}
+	return &Error{Code: NoCluster, What: command, Err: errors.New(doc.Quorum.Problem())}
 }

@@ -130,7 +130,7 @@ func (c *Command) prepare(ctx context.Context, doc *status.Document, a explain.A
 		return nil, err
 	}
 	if err := o.request().CheckOrder(); err != nil {
-		return nil, &Error{Kind: Invalid, What: a.Verb, Err: err}
+		return nil, &Error{Code: Invalid, What: a.Verb, Err: err}
 	}
 	c.warn(v.warnings(o)...)
 	return o, nil

@@ -39,7 +39,7 @@ func (r Rehearsal) Plan(ctx context.Context, on node.Name) (_ *status.App, repor
 		return nil, report, err
 	}
 	if why := rehearsal.Refusal(doc, a, on); !doc.Quorum.OK {
-		return nil, report, &Error{Kind: NoCluster, What: "rehearse", Err: errors.New(why)}
+		return nil, report, &Error{Code: NoCluster, What: "rehearse", Err: errors.New(why)}
 	} else if why != "" && !a.Rehearsing { // only the owner knows whether that rehearsal has just ended
 		return nil, report, failure("rehearse", "%s", why)
 	}

@@ -2,7 +2,6 @@ package remote
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -46,16 +45,14 @@ func (reset) request(a explain.Action) service.Request {
 
 func (reset) do(ctx context.Context, o *Order) error {
 	nodes := nodesToReset(o.Before, o.app())
-	var failures Errors
-	for i, err := range async.Map(nodes, func(n node.Name) error { return o.c.Ask(ctx, n, o.request(), nil) }) {
-		if e, failed := errors.AsType[*Error](err); failed {
-			failures = append(failures, e)
-		} else {
+	errs := async.Map(nodes, func(n node.Name) error { return o.c.Ask(ctx, n, o.request(), nil) })
+	for i, err := range errs {
+		if err == nil {
 			o.say("%s reset at %s\n", o.App, nodes[i])
 		}
 	}
-	if failures != nil {
-		return failures
+	if err := JoinOfNodes(nodes, errs); err != nil {
+		return err
 	}
 	a := o.app()
 	for _, s := range a.Settings {

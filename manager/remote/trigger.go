@@ -35,7 +35,7 @@ func (t trigger) refresh(ctx context.Context, o *Order) (err error) {
 func (trigger) check(o *Order) error {
 	switch a := o.app(); {
 	case a.Job == nil:
-		return failure("trigger", "%s has no schedule, so it is not a job", a.Name).withHint("to stop it and start it again, run: regent restart " + string(a.Name))
+		return failure("trigger", "%s has no schedule, so it is not a job", a.Name).WithHint("to stop it and start it again, run: regent restart " + string(a.Name))
 	case !o.Before.Quorum.OK:
 		return noQuorumError(o.Before, "trigger")
 	case a.State != status.AppRunning:
@@ -69,7 +69,7 @@ func (c *Command) RunResult(ctx context.Context, name policy.App, run job.Run, l
 		removed := job.Result{Run: run, Outcome: job.Interrupted, Reason: "the job was removed"}
 		return job.Result{}, failure("trigger", "%s: %s", name, status.OneLine(removed.String()))
 	}
-	lost := failure("trigger", "the result of the run is unknown").withHint("run: regent why " + string(a.Name))
+	lost := failure("trigger", "the result of the run is unknown").WithHint("run: regent why " + string(a.Name))
 	if a.Job == nil {
 		return job.Result{}, lost
 	}

@@ -23,7 +23,7 @@ func (c *Command) findVoter(ctx context.Context) (node.Name, status.Quorum, erro
 	case err != nil:
 		return "", status.Quorum{}, err
 	case doc.Quorum.Mode == status.External:
-		return "", doc.Quorum, failure(c.Name, "the cluster uses an external NATS, so it has no voters").withHint("to see the servers, run: regent doctor")
+		return "", doc.Quorum, failure(c.Name, "the cluster uses an external NATS, so it has no voters").WithHint("to see the servers, run: regent doctor")
 	case slices.Contains(doc.Quorum.Up, doc.Node):
 		return doc.Node, doc.Quorum, nil
 	}
@@ -53,7 +53,7 @@ func (c *Command) ChangeVoters(ctx context.Context, want []node.Name, loseData b
 	}
 	if len(quorum.Up) < quorum.Needed() && !quorum.OK {
 		return voters.Report{}, &Error{
-			Kind: NoCluster, What: "voters", Err: fmt.Errorf("no quorum: %s must be up for a change, but %s is down", status.Counted(quorum.Needed(), "voter"), voters.List(quorum.Down())),
+			Code: NoCluster, What: "voters", Err: fmt.Errorf("no quorum: %s must be up for a change, but %s is down", status.Counted(quorum.Needed(), "voter"), voters.List(quorum.Down())),
 			Hint: "start a voter that is down. If they are lost for good, run: regent recover",
 		}
 	}
@@ -86,14 +86,14 @@ func (c *Command) AwaitVoters(ctx context.Context, want []node.Name) (voters.Rep
 		}
 		switch {
 		case ctx.Err() != nil:
-			return report, failure(c.Name, "%w", context.Cause(ctx)).withHint("the cluster keeps working on the change. To watch it, run: regent voters")
+			return report, failure(c.Name, "%w", context.Cause(ctx)).WithHint("the cluster keeps working on the change. To watch it, run: regent voters")
 		case err != nil, len(report.Want) == 0 && slices.Equal(now, want):
 			return report, err
 		case slices.Equal(report.Want, want):
 			agreed = time.Now()
 		case time.Since(agreed) > ReachMax/2: // a voter may hear of the change a moment later
 			return report, failure(c.Name, "the cluster has other voters now: a new voter went down, or somebody else has changed them").
-				withHint("to see the voters, run: regent voters. To see the cause, run: regent events")
+				WithHint("to see the voters, run: regent voters. To see the cause, run: regent events")
 		}
 		text, _ := strings.CutPrefix(report.Step, "waiting for ")
 		if text == report.Step {

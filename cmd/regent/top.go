@@ -39,7 +39,7 @@ Before t and d change anything, they show what will happen, and ask.`,
 				ctx, end := c.cancelOnLoginRefusal(ctx, &err)
 				defer end()
 				o := top.Options{MayAct: slices.Contains(c.role().Verbs(), service.VerbTakeover), Colours: acceptsEscapes(cmd.OutOrStdout())}
-				return top.Run(ctx, top.Remote{Watcher: remote.NewWatcher(c.Client), User: userName(), MayReadLogs: c.mayReadLogs()}, o)
+				return top.Run(ctx, top.Remote{Watcher: remote.NewWatcher(c.Client), MayReadLogs: c.mayReadLogs()}, o)
 			})
 		},
 	}

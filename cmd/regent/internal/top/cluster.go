@@ -33,7 +33,6 @@ type cluster interface {
 // Remote is a real cluster.
 type Remote struct {
 	*remote.Watcher
-	User        string
 	MayReadLogs bool
 }
 
@@ -77,9 +76,7 @@ func (r Remote) logs(ctx context.Context, p remote.Picture, a *status.App, tail 
 }
 
 func (r Remote) do(ctx context.Context, a explain.Action, seen remote.Preview) (remote.Outcome, error) {
-	client := r.Client
-	client.User = r.User
-	order, err := client.Confirm(ctx, a, seen.Seal())
+	order, err := r.Confirm(ctx, a, seen.Seal())
 	if err != nil {
 		return remote.Outcome{}, err
 	}

@@ -92,29 +92,6 @@ func looksRandom(value string) bool {
 	return randomForm.MatchString(value) && len(slices.Compact(letters)) >= cookieDistinctMin
 }
 
-var (
-	// firstForm matches a cookie of the first release: 256 bits in base64, without randomPrefix.
-	firstForm = regexp.MustCompile(`^[A-Za-z0-9_-]{42}[AEIMQUYcgkosw048]$`)
-	// words matches a text in which each capital begins a word, or which has only capitals.
-	words = regexp.MustCompile(`^(?:(?:[A-Z][a-z][a-z_-]|[^A-Z])*.?|[^a-z]*)$`)
-)
-
-// madeByFirstRelease reports whether the first release may have generated a cookie. It refuses words, few different
-// characters, and runs such as "abc" or "123". That also refuses about one random cookie in 100,000.
-// A passphrase may still pass, so such a cookie does not count as random, and Derive stretches it.
-func madeByFirstRelease(value string) bool {
-	different, inRun := map[rune]bool{}, 0
-	for i, c := range value {
-		if different[c] = true; i > 0 && c == rune(value[i-1])+1 {
-			inRun++
-		}
-	}
-	return firstForm.MatchString(value) && !words.MatchString(value) && len(different) >= 22 && inRun < 8
-}
-
-// HasFirstForm reports whether a cookie has the form of the first release. Nobody can tell whether it is random.
-func HasFirstForm(c Cookie) bool { return firstForm.MatchString(c.value()) }
-
 // IsZero reports whether the cookie is unset.
 func (c Cookie) IsZero() bool { return c.value == nil }
 

@@ -80,6 +80,16 @@ func Go(work func()) <-chan struct{} {
 	return done
 }
 
+// Within returns the result of work(), or gives up after the limit, or when ctx ends. work() then goes on in the
+// background, and its result is dropped. That suits a call which can't be interrupted, such as a read from a disk that hangs.
+func Within[T any](ctx context.Context, limit time.Duration, work func() T) (none T, inTime bool) {
+	var result T
+	if !ReceiveWithin(ctx, Go(func() { result = work() }), limit) {
+		return none, false
+	}
+	return result, true
+}
+
 // Start calls work() in a goroutine. stop() ends its context, and waits for it.
 func Start(ctx context.Context, work func(context.Context)) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)

@@ -11,6 +11,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager/local/samehost"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/applying"
@@ -50,20 +51,15 @@ func (f configFile) restoreSides(all sideFiles) error {
 
 // editedFile returns the path of the node's file if it differs from the one that was applied last. Otherwise it returns "".
 func (r *Reloader) editedFile() string {
-	found := make(chan string, 1)
-	err := samehost.AwaitDisk(time.Second, func() error {
+	path, _ := async.Within(context.Background(), time.Second, func() string {
 		for _, name := range r.Agent.Config().Files() {
 			if f, err := findConfigFile(name); err == nil && f.isEdited() {
-				found <- f.path
-				return nil
+				return f.path
 			}
 		}
-		return fs.ErrNotExist
-	})
-	if err != nil {
 		return ""
-	}
-	return <-found
+	})
+	return path
 }
 
 func (f configFile) isEdited() bool {

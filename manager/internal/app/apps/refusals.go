@@ -40,11 +40,9 @@ func escapeOnMachine(c *config.Config, a config.App) config.Escape {
 		outline, _ = unit.ReadOutline(a.Unit) // without an answer, it has no commands
 	}
 	e, _ := config.FindEscapeInUnit(outline.Commands, slices.Concat(outline.Before, outline.After))
-	var scripts []string
-	read := async.Go(func() { scripts = workload.Definition{App: a, Config: c}.Scripts(outline.WorkDir, outline.Commands...) })
-	if !async.ReceiveWithin(context.Background(), read, readFileMax) { // the disk hangs, so the app can't start here
-		return e
-	}
+	scripts, _ := async.Within(context.Background(), readFileMax, func() []string { // if the disk hangs, the app can't start here
+		return workload.Definition{App: a, Config: c}.Scripts(outline.WorkDir, outline.Commands...)
+	})
 	for _, script := range scripts {
 		e = cmp.Or(e, config.FindEscapeInScript(script))
 	}

@@ -159,9 +159,8 @@ func (r *Reloader) surveyStorage(files *config.Config) map[policy.App]trap.Findi
 	apps := r.withStorageIn(files)
 	all := map[policy.App]trap.Findings{}
 	for i, found := range async.Map(apps, func(app config.App) trap.Findings {
-		var found trap.Findings
-		done := async.Go(func() { found = r.findingsOf(r.Runners.definition(files, app)) })
-		if !async.ReceiveWithin(context.Background(), done, readFileMax) { // a disk may hang
+		found, inTime := async.Within(context.Background(), readFileMax, func() trap.Findings { return r.findingsOf(r.Runners.definition(files, app)) })
+		if !inTime { // a disk may hang
 			return trap.Findings{Notes: []string{"the node has not found out in time where the app keeps data. Run the command again"}}
 		}
 		return found
@@ -194,11 +193,8 @@ func (r *Reloader) surveyFirstData(files *config.Config) map[policy.App]appdata.
 	for i, content := range async.Map(apps, func(app policy.App) appdata.Content {
 		ctx, cancel := context.WithTimeout(context.Background(), searchMax) // a count that this cuts short still has a result
 		defer cancel()
-		var content appdata.Content
-		done := async.Go(func() { content = r.Runners.Stamps.FirstContent(ctx, app, data[app]) })
-		if !async.ReceiveWithin(context.Background(), done, readFileMax) { // the disk hangs, so the app can't start here
-			return appdata.Content{}
-		}
+		count := func() appdata.Content { return r.Runners.Stamps.FirstContent(ctx, app, data[app]) }
+		content, _ := async.Within(context.Background(), readFileMax, count) // if the disk hangs, the app can't start here
 		return content
 	}) {
 		if content.Known {

@@ -40,21 +40,18 @@ func (r *Reloader) notesOnSettings(used, files *config.Config, app config.App) [
 	def := r.Runners.definition(files, app)
 	old, known := used.App(app.Name)
 	isCopiedAlready := known && old.CopyEvery > 0 && slices.Equal(old.Data, app.Data)
-	var notes []string
-	done := async.Go(func() {
+	notes, _ := async.Within(context.Background(), searchMax, func() (notes []string) { // a disk may hang
 		if workload.Of(def).AwaitsProject() {
 			notes = append(notes, app.Compose+" is missing, and must come with the first copy from a node that has it")
 		}
 		if isCopiedAlready { // an earlier plan has given this advice, and nothing would ever end it
-			return
+			return notes
 		}
 		if dirs := storage.WithConffiles(context.Background(), def.DataPaths()); len(dirs) > 0 {
 			notes = append(notes, "a package has conffiles in "+strings.Join(dirs, " and ")+". Upgrade it first on the node that runs the app, "+
 				"without a drain, and then on the standbys. Otherwise the copies undo the new conffiles")
 		}
+		return notes
 	})
-	if !async.ReceiveWithin(context.Background(), done, searchMax) { // a disk may hang
-		return nil
-	}
 	return notes
 }

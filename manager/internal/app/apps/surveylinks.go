@@ -41,19 +41,14 @@ func (r *Reloader) surveyLinks(files *config.Config) map[policy.App]string {
 func (r *Reloader) linksOut(files *config.Config, app config.App) []appdata.Link {
 	ctx, cancel := context.WithTimeout(context.Background(), linkSearchMax)
 	defer cancel()
-	var links []appdata.Link
-	done := async.Go(func() { links = workload.Of(r.Runners.definition(files, app)).LinksOut(ctx) })
-	if !async.ReceiveWithin(context.Background(), done, searchMax) { // a disk may hang
-		return nil
-	}
+	links, _ := async.Within(context.Background(), searchMax, func() []appdata.Link { // a disk may hang
+		return workload.Of(r.Runners.definition(files, app)).LinksOut(ctx)
+	})
 	return links
 }
 
 // checkDataKind passes if the disk hangs. A change of the app must be possible while its NFS server is down.
 func checkDataKind(w workload.Workload) error {
-	var err error
-	if !async.ReceiveWithin(context.Background(), async.Go(func() { err = w.CheckDataKind() }), time.Second) {
-		return nil
-	}
+	err, _ := async.Within(context.Background(), time.Second, w.CheckDataKind)
 	return err
 }

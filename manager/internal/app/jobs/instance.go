@@ -243,10 +243,7 @@ func (j *instance) problem() error {
 	if j.InGroup(j.start.App) {
 		return nil
 	}
-	var err error
-	if looked := async.Go(func() { err = j.Problem(j.start.App) }); !async.ReceiveWithin(j.ending, looked, problemMax) {
-		return nil
-	}
+	err, _ := async.Within(j.ending, problemMax, func() error { return j.Problem(j.start.App) })
 	return err
 }
 

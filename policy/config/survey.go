@@ -128,13 +128,13 @@ func (h heirs) of(dropped App) policy.App {
 
 // TakesUnit reports whether a node with this configuration takes a unit from systemd.
 func (c *Config) TakesUnit(self node.Name, unit string) bool {
-	return unit != "" && slices.ContainsFunc(c.Apps, func(a App) bool {
-		if a.Unit != unit {
-			return false
-		}
-		spec, distributed := c.Spec(a.Name)
-		return !distributed || slices.Contains(spec.Nodes(), self)
-	})
+	return unit != "" && slices.ContainsFunc(c.Apps, func(a App) bool { return a.Unit == unit && c.MayRunOn(a.Name, self) })
+}
+
+// MayRunOn reports whether an app has the node in its list, or has no list.
+func (c *Config) MayRunOn(app policy.App, n node.Name) bool {
+	spec, distributed := c.Spec(app)
+	return !distributed || slices.Contains(spec.Nodes(), n)
 }
 
 // IsSpecKey reports whether a key of a local app would belong to the specification if the app were distributed.

@@ -42,8 +42,7 @@ func (r *Reloader) checkData(c *config.Config, app config.App) error {
 // filesAsData checks the apps that don't change. No plan has checked the files that a node has booted with.
 func (r *Reloader) filesAsData(c *config.Config, planned []config.Change) []config.Change {
 	return slices.Concat(async.Map(c.Apps, func(app config.App) []config.Change {
-		spec, _ := c.Spec(app.Name)
-		isElsewhere := spec != nil && !slices.Contains(spec.Nodes(), r.Roster.Self)
+		isElsewhere := !c.MayRunOn(app.Name, r.Roster.Self)
 		isChecked := slices.ContainsFunc(planned, func(c config.Change) bool { return config.AppOf(c.Key) == app.Name })
 		if len(app.Data) == 0 || isElsewhere || isChecked {
 			return nil

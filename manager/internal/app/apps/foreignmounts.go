@@ -64,10 +64,8 @@ func (r *Reloader) disksIn(configs ...*config.Config) map[policy.App][]config.Mo
 	disks := map[policy.App][]config.Mount{}
 	for _, c := range configs {
 		for i := 0; c != nil && i < len(c.Apps); i++ {
-			if a := &c.Apps[i]; len(a.Mounts) > 0 {
-				if spec, _ := c.Spec(a.Name); spec == nil || slices.Contains(spec.Nodes(), r.Roster.Self) {
-					disks[a.Name] = a.Mounts
-				}
+			if a := &c.Apps[i]; len(a.Mounts) > 0 && c.MayRunOn(a.Name, r.Roster.Self) {
+				disks[a.Name] = a.Mounts
 			}
 		}
 	}

@@ -135,11 +135,10 @@ func (r *Reloader) plan(c *config.Config) (config.Reload, error) {
 		}
 	}
 	running.Check = func(app config.App) error {
-		spec, _ := c.Spec(app.Name)
 		def := r.Runners.definition(c, app)
 		def.Runs = slices.Contains(st.Instances, app.Name)
 		w := workload.Of(def)
-		if err := w.Refusal(); err != nil || spec != nil && !slices.Contains(spec.Nodes(), self) {
+		if err := w.Refusal(); err != nil || !c.MayRunOn(app.Name, self) {
 			return err
 		}
 		if err := checkDataKind(w); err != nil {

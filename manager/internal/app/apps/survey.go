@@ -58,6 +58,11 @@ func (r *Reloader) survey(files *config.Config, plan config.Reload) *config.Surv
 	return &s
 }
 
+// ownApps returns the wanted apps that may run on this node.
+func (r *Reloader) ownApps(c *config.Config, wanted func(config.App) bool) []config.App {
+	return slices.DeleteFunc(slices.Clone(c.Apps), func(a config.App) bool { return !wanted(a) || !c.MayRunOn(a.Name, r.Roster.Self) })
+}
+
 // addWarnings prefers the warnings about copies, because "regent apply" reads those again after the app's first start.
 func addWarnings(s *config.Survey, app policy.App, texts ...string) {
 	for _, text := range texts {

@@ -16,10 +16,7 @@ import (
 
 // surveyCopies returns config.Survey.Copies.
 func (r *Reloader) surveyCopies(used, files *config.Config) map[policy.App][]string {
-	copied := slices.DeleteFunc(slices.Clone(files.Apps), func(a config.App) bool {
-		spec, hasList := files.Spec(a.Name)
-		return a.CopyEvery == 0 || hasList && !slices.Contains(spec.Nodes(), r.Roster.Self)
-	})
+	copied := r.ownApps(files, func(a config.App) bool { return a.CopyEvery != 0 })
 	if len(copied) == 0 {
 		return nil
 	}

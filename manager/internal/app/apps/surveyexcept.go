@@ -4,7 +4,6 @@ package apps
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/regent/regent/internal/async"
@@ -19,10 +18,7 @@ const patternSearchMax = 5 * time.Second
 
 // refusedPatterns returns a part of config.Survey.Refusals.
 func (r *Reloader) refusedPatterns(files *config.Config) map[policy.App][]string {
-	apps := slices.DeleteFunc(slices.Clone(files.Apps), func(a config.App) bool {
-		spec, hasList := files.Spec(a.Name)
-		return len(a.CopyExcept) == 0 || hasList && !slices.Contains(spec.Nodes(), r.Roster.Self)
-	})
+	apps := r.ownApps(files, func(a config.App) bool { return len(a.CopyExcept) > 0 })
 	ctx, cancel := context.WithTimeout(context.Background(), patternSearchMax)
 	defer cancel()
 	results := async.Map(apps, func(a config.App) []string {

@@ -4,7 +4,6 @@ package apps
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/regent/regent/internal/async"
@@ -22,12 +21,9 @@ const linkSearchMax = time.Second
 
 // surveyLinks returns a warning for each app of this node that has links out of its data. A local app never moves.
 func (r *Reloader) surveyLinks(files *config.Config) map[policy.App]string {
-	moving := slices.DeleteFunc(slices.Clone(files.Apps), func(a config.App) bool {
-		spec, hasList := files.Spec(a.Name)
-		if hasList {
-			return !slices.Contains(spec.Nodes(), r.Roster.Self)
-		}
-		return len(files.Specs) > 0 // files without any list take the lists of the cluster
+	moving := r.ownApps(files, func(a config.App) bool {
+		_, hasList := files.Spec(a.Name)
+		return hasList || len(files.Specs) == 0 // files without any list take the lists of the cluster
 	})
 	texts := map[policy.App]string{}
 	for i, links := range async.Map(moving, func(app config.App) []appdata.Link { return r.linksOut(files, app) }) {

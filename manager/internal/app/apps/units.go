@@ -3,7 +3,6 @@ package apps
 import (
 	"context"
 	"fmt"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -45,8 +44,7 @@ func (a *Runners) keepUnits() {
 	kept := map[string]keeper{}
 	var added []func()
 	for _, app := range a.defs.Config.Apps {
-		spec, distributed := a.defs.Config.Spec(app.Name)
-		if app.Unit == "" || distributed && !slices.Contains(spec.Nodes(), a.Self) {
+		if app.Unit == "" || !a.defs.Config.MayRunOn(app.Name, a.Self) {
 			continue
 		}
 		wanted := keeping{app.Name, app.Stop.Timeout, app.HasOwnStopTime(), "", app.Schedule.IsSet()}

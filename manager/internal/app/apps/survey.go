@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/regent/regent/bus"
@@ -28,22 +29,19 @@ func (r *Reloader) survey(files *config.Config, plan config.Reload) *config.Surv
 	s.Specs = files.SpecsBeside(st.Specs, st.FirstVoters)
 	s.Storage = map[policy.App]string{}
 	var findings map[policy.App]trap.Findings
-	storage := async.Go(func() { findings = r.surveyStorage(files) })
-	first := async.Go(func() { s.First = r.surveyFirstData(files) })
-	copies := async.Go(func() { s.Copies = r.surveyCopies(r.Agent.Config(), files) })
 	var badPatterns map[policy.App][]string
-	patterns := async.Go(func() { badPatterns = r.refusedPatterns(files) })
 	var linkWarnings map[policy.App]string
-	links := async.Go(func() { linkWarnings = r.surveyLinks(files) })
+	var searches sync.WaitGroup
+	searches.Go(func() { findings = r.surveyStorage(files) })
+	searches.Go(func() { s.First = r.surveyFirstData(files) })
+	searches.Go(func() { s.Copies = r.surveyCopies(r.Agent.Config(), files) })
+	searches.Go(func() { badPatterns = r.refusedPatterns(files) })
+	searches.Go(func() { linkWarnings = r.surveyLinks(files) })
 	s.Running, s.Unreleased = r.runningUnits(files, plan.Config), r.unreleased(files)
 	s.Unreleased = slices.DeleteFunc(s.Unreleased, func(unit string) bool { // an earlier plan has named the others
 		return !slices.ContainsFunc(r.Agent.Config().Apps, func(a config.App) bool { return a.Unit == unit })
 	})
-	<-storage
-	<-first
-	<-copies
-	<-patterns
-	<-links
+	searches.Wait()
 	for app, texts := range badPatterns {
 		s.Refuse(app, texts...)
 	}

@@ -14,27 +14,22 @@ import (
 const composeNameMax = 50
 
 func composeFile(dst *string) field {
-	return bind(dst, "absolute path", quoteIfSet, func(d *decoder, v tree.Value, key string) string {
-		const expected = "the absolute path of a file, such as /srv/web/compose.yaml"
-		d.checkLength(v, key)
-		file := d.text(v, expected)
-		if path.IsAbs(file) && !strings.HasSuffix(file, "/") && !strings.ContainsFunc(file, unicode.IsControl) {
-			return path.Clean(file)
-		} else if file != "" {
-			d.expected(v, expected)
-		}
-		return ""
-	})
+	return cleanPath(dst, "the absolute path of a file, such as /srv/web/compose.yaml", false)
 }
 
 func volumeDir(dst *string) field {
+	return cleanPath(dst, "the absolute path of a directory on the app's mount, such as /srv/disk/volumes", true)
+}
+
+// cleanPath returns the field for an absolute path. Only that of a directory may end with a slash.
+func cleanPath(dst *string, expected string, isDir bool) field {
 	return bind(dst, "absolute path", quoteIfSet, func(d *decoder, v tree.Value, key string) string {
-		const expected = "the absolute path of a directory on the app's mount, such as /srv/disk/volumes"
 		d.checkLength(v, key)
-		dir := d.text(v, expected)
-		if path.IsAbs(dir) && !strings.ContainsFunc(dir, unicode.IsControl) {
-			return path.Clean(dir)
-		} else if dir != "" {
+		name := d.text(v, expected)
+		fitsKind := isDir || !strings.HasSuffix(name, "/")
+		if path.IsAbs(name) && fitsKind && !strings.ContainsFunc(name, unicode.IsControl) {
+			return path.Clean(name)
+		} else if name != "" {
 			d.expected(v, expected)
 		}
 		return ""

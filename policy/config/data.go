@@ -38,10 +38,7 @@ var notOnePath = regexp.MustCompile(`[*?$]|[, ]/`)
 // storages returns the field for one Storage or a list. It sorts them.
 func storages(dst *[]Storage) field {
 	return bind(dst, "path or volume, or a list", quoteListIfSet, func(d *decoder, v tree.Value, what string) []Storage {
-		items := []tree.Value{v}
-		if v.IsList() {
-			items = d.list(v, what)
-		}
+		items := d.oneOrList(v, what)
 		if len(items) > storagesMax {
 			d.errorf(v.At, "%s has %d entries, but at most %d are allowed", what, len(items), storagesMax).Hint = "name a directory that contains several of them"
 			return nil

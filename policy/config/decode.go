@@ -174,6 +174,14 @@ func (d *decoder) list(v tree.Value, what string) []tree.Value {
 	return nil
 }
 
+// oneOrList returns the items of a list, or any other value as the only item.
+func (d *decoder) oneOrList(v tree.Value, what string) []tree.Value {
+	if !v.IsList() {
+		return []tree.Value{v}
+	}
+	return d.list(v, what)
+}
+
 // text reads a string that is not empty.
 func (d *decoder) text(v tree.Value, what string) string {
 	if v.IsText() && v.Text == "" {

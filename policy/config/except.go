@@ -20,10 +20,7 @@ const (
 // patterns returns the field for one pattern or a list. Their order counts.
 func patterns(dst *[]string) field {
 	return bind(dst, "pattern, or a list", quoteListIfSet, func(d *decoder, v tree.Value, what string) []string {
-		items := []tree.Value{v}
-		if v.IsList() {
-			items = d.list(v, what)
-		}
+		items := d.oneOrList(v, what)
 		if len(items) > patternsMax {
 			d.errorf(v.At, "%s has %d patterns, but at most %d are allowed", what, len(items), patternsMax).Hint = "use * for similar names"
 			return nil

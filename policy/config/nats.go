@@ -28,12 +28,8 @@ func externalNATS(c *Config) field {
 
 func serverURLs(dst *string) field {
 	return bind(dst, "URL, or a list", quoteIfSet, func(d *decoder, v tree.Value, what string) string {
-		items := []tree.Value{v}
-		if v.IsList() {
-			items = d.list(v, what)
-		}
 		var urls []string
-		for _, item := range items {
+		for _, item := range d.oneOrList(v, what) {
 			for url := range strings.FieldsFuncSeq(d.text(item, "the URL of a NATS server"), func(r rune) bool { return r == ',' || r == ' ' }) {
 				scheme, rest, hasScheme := strings.Cut(url, "://")
 				if known := " nats tls ws wss "; hasScheme && (!strings.Contains(known, " "+scheme+" ") || rest == "") {

@@ -3,7 +3,6 @@ package managertest
 import (
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"sync/atomic"
 
 	"github.com/regent/regent/internal/host/listener"
@@ -21,9 +20,8 @@ var (
 func (c *Cluster) freeAddress() string {
 	for left := portCount; ; left-- {
 		address := fmt.Sprint("127.0.0.1:", lowestPort+(firstPort+portsTried.Add(1))%portCount)
-		l, err := net.Listen("tcp", address)
+		err := listener.Try(address)
 		if err == nil {
-			_ = listener.Close(l)
 			return address
 		} else if left == 0 {
 			c.check(err)

@@ -11,3 +11,12 @@ func Close(l net.Listener) error {
 	endCopies(l)
 	return l.Close()
 }
+
+// Try listens on a TCP address, and frees the port again.
+func Try(addr string) error {
+	l, err := net.Listen("tcp", addr)
+	if err == nil {
+		_ = Close(l) // it was only a probe
+	}
+	return err
+}

@@ -80,11 +80,4 @@ func knownIPs(host string) []string {
 	return resolve.Last(host)
 }
 
-func isOnThisMachine(ip string) bool {
-	l, err := net.Listen("tcp", net.JoinHostPort(ip, "0"))
-	if err != nil {
-		return false
-	}
-	_ = listener.Close(l) // it was only a probe
-	return true
-}
+func isOnThisMachine(ip string) bool { return listener.Try(net.JoinHostPort(ip, "0")) == nil }

@@ -72,10 +72,7 @@ func (r *Roster) BindAddress(ctx context.Context, addr string, fromFlag bool) (s
 	err := errNoAddress
 	slices.SortStableFunc(own, func(a, b string) int { return bindRank(a) - bindRank(b) })
 	for _, ip := range own {
-		var l net.Listener
-		if l, err = net.Listen("tcp", net.JoinHostPort(ip, "0")); err == nil {
-			_ = l.Close()
-		}
+		err = listener.Try(net.JoinHostPort(ip, "0"))
 		if !errors.Is(err, syscall.EADDRNOTAVAIL) { // the server reports other errors
 			return net.JoinHostPort(ip, port), nil
 		}
@@ -141,10 +138,7 @@ func (r *Roster) Offer(taken []voters.Seat) (voters.Seat, error) {
 				so.ClientListen = so.ClusterListen
 			}
 			so.ClientListen, _ = r.BindAddress(context.Background(), so.ClientListen, false) // Listen reports the error
-			l, err := net.Listen("tcp", so.ClientListen)
-			if err == nil {
-				_ = listener.Close(l)
-			}
+			err := listener.Try(so.ClientListen)
 			if err == nil && !slices.Contains(used, *port.addr) {
 				break
 			}

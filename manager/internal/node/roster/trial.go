@@ -102,10 +102,7 @@ func (r *Roster) tryOwnSeat(ctx context.Context, s voters.Seat, held []string, t
 			t.Doubt("the machine of %s does not have the address %s, and the node would wait for it", s.Node, hostOf(listen))
 			return
 		}
-		l, err := net.Listen("tcp", bind)
-		if err == nil {
-			_ = listener.Close(l)
-		}
+		err = listener.Try(bind)
 		switch taken := errors.Is(err, syscall.EADDRINUSE); {
 		case err == nil, slices.ContainsFunc(held, func(own string) bool { return overlap(own, bind) }):
 			if !fromFlag && hostOf(bind) == hostOf(listen) && !net.ParseIP(hostOf(bind)).IsUnspecified() {

@@ -50,7 +50,7 @@ type Log struct {
 	milli  int64  // the Unix millisecond for which prefix was formatted
 	prefix string // "TIME EPOCH "; formatting it for each line would slow down the app
 
-	excerpts *excerpts
+	excerpts map[policy.ExcerptKind]policy.Line
 }
 
 // Open returns the log of an app. It does not touch the disk. A second call for an app returns the same log.
@@ -67,7 +67,7 @@ func (all *Logs) Open(app policy.App, keep config.Logs) *Log {
 		}
 	}
 	l := &Log{files: files{filepath.Join(all.Dir, string(app)), keep}, reading: make(chan struct{}, 1), mu: &all.adding}
-	l.excerpts = &excerpts{latest: map[policy.ExcerptKind]policy.Line{}}
+	l.excerpts = map[policy.ExcerptKind]policy.Line{}
 	l.toFiles = newQueue("files", &all.filePace, l.files.write)
 	l.toPrint = newQueue("node_log", &all.printPace, func(text []byte) (int, error) {
 		for _, line := range all.parse(app, text, time.Time{}) {

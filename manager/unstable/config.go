@@ -5,9 +5,7 @@ package unstable
 import (
 	"encoding/json"
 	"fmt"
-	"io"
 	"io/fs"
-	"os"
 	"time"
 
 	"github.com/regent/regent/kv"
@@ -32,14 +30,7 @@ func ParseConfig(text []byte) (*config.Config, error) {
 
 // ReadConfigFile reads a file for config.Load. It stops one byte after the largest size that
 // config.Load accepts, so that a huge file or an endless device does no harm.
-func ReadConfigFile(path string) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = f.Close() }()
-	return io.ReadAll(io.LimitReader(f, config.SizeMax+1))
-}
+func ReadConfigFile(path string) ([]byte, error) { return apps.ReadConfigFile(path) }
 
 // specMax is the size limit of the specification in bytes, as JSON. It leaves 16 KiB for the other
 // fields of the same record in the store.

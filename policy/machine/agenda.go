@@ -202,7 +202,7 @@ func (m *Machine) isSettled(a *app, held bool) bool {
 	case !m.live(rec.Owner):
 		return a.isStopped() || !m.belongsHere(a) || held && m.heldOn(a) != "" && m.heldOn(a) != m.cfg.Self
 	}
-	staysThere := !a.started || m.serviceOf(a) != nil || !a.Spec.Better(m.cfg.Self, a.rec.Owner.Node) || a.Spec.Takeover != policy.Exclusive || a.rec.Pinned && a.take == takeNone
+	staysThere := !a.started || m.serviceOf(a) != nil || !a.Spec.Better(m.cfg.Self, a.rec.Owner.Node) || a.Spec.Takeover != policy.Exclusive || a.rec.Pinned && a.take == takeNone || a.passOver.holds
 	return !a.listed(m.cfg.Self) || m.ownerHeard(a) && (staysThere || held)
 }
 

@@ -37,9 +37,10 @@ type facts struct {
 	remarks     status.Remarks
 	fileSystems []FileSystem
 
-	stall  span // the last slow renewal
-	freeze span // the last freeze of this process; the heartbeats of that time still wait
-	outage outage
+	stall   span // the last slow renewal
+	freeze  span // the last freeze of this process; the heartbeats of that time still wait
+	outage  outage
+	absence absence
 
 	wardenFails   bool // only for display
 	slowFailovers uint64

@@ -14,8 +14,8 @@ import (
 // judgeTakeover puts the rules of this file together.
 
 // failbackNodes returns the nodes that have the right to take the app from its owner by priority. They are better than
-// the owner, and no candidate with the owner's settings is better than they are. All nodes come to the same result,
-// because they use heartbeats and records.
+// the owner, and no candidate with the owner's settings is better than they are, unless a failover has passed it over.
+// All nodes come to the same result, because they use heartbeats and records.
 func (m *facts) failbackNodes(a *app) (nodes []node.Name) {
 	if a.Spec.Takeover != policy.Exclusive {
 		return nil
@@ -24,7 +24,7 @@ func (m *facts) failbackNodes(a *app) (nodes []node.Name) {
 		if !a.Spec.Better(equals[0], a.rec.Owner.Node) {
 			return nil
 		}
-		if nodes = slices.DeleteFunc(slices.Clone(equals), func(n node.Name) bool { return !m.candidate(a, n) || m.differsOn(a, n) }); len(nodes) > 0 {
+		if nodes = slices.DeleteFunc(slices.Clone(equals), func(n node.Name) bool { return !m.candidate(a, n) || m.wasPassedOver(a, n) || m.differsOn(a, n) }); len(nodes) > 0 {
 			break
 		}
 	}

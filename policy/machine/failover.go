@@ -59,6 +59,7 @@ type silence struct {
 // first suspected, or when this node first sees a record with an owner that it does not hear. It
 // stops only if the same session is heard again, or if the owner changes.
 func (m *Machine) watchOwner(a *app) {
+	m.notePassOver(a)
 	if a.rec == nil || a.rec.Owner.Empty() || m.mine(a.rec.Owner) || m.ownerHeard(a) {
 		a.silence.session, a.silence.atStart = "", ""
 		return
@@ -108,6 +109,7 @@ func (m *Machine) decideLiveness() {
 	}
 	m.decideSessionEnd(m.self)
 	m.outage.note(m.now, m.isAlone())
+	m.noteAbsence()
 }
 
 func (in Disconnected) apply(m *Machine) {

@@ -114,6 +114,8 @@ type AppHeartbeat struct {
 	Survival status.Survival `json:"survives,omitzero"`
 	Differs  bool            `json:"differs,omitempty"` // see SettingsCompared
 
+	PassedOver bool `json:"passed_over,omitempty"` // see passover.go
+
 	Round     appdata.Round `json:"round,omitzero"`       // the node is about to give the group away
 	LosesData bool          `json:"loses_data,omitempty"` // the node asks for the group, and need not wait for a copy
 	Rechecks  bool          `json:"rechecks,omitempty"`   // see awaitsRecheck
@@ -333,6 +335,9 @@ func (m *Machine) appHeartbeat(a *app) AppHeartbeat {
 	ab.Crashes = m.crashReport(a)
 	ab.Differs = a.differs
 	ab.Failback, ab.Stalled, ab.Returned = a.failback, a.stalled, m.tellsReturn(a)
+	if a.passOver.holds {
+		ab.PassedOver, ab.Stalled = true, true // Stalled keeps nodes of 0.6.0 from waiting for this one
+	}
 	if a.started {
 		ab.Type = a.restartType
 	}

@@ -46,11 +46,14 @@ func (m *Machine) expireReturn(a *app, noRight bool) {
 
 // noteReturn lets this node take the app over from a worse node, as if this node had just come back. It
 // is called after a start or a permit, and overrules an earlier takeover command.
-func (a *app) noteReturn() { a.take, a.noTakeoverIn = max(a.take, takeOnStart), "" }
+func (a *app) noteReturn() {
+	a.take = max(a.take, takeOnStart)
+	a.allowReturn()
+}
 
 // allowReturn is like noteReturn, but an app that a command has placed stays there. It is called when a
 // reset or an undrain has made this node able to run the app again.
-func (a *app) allowReturn() { a.noTakeoverIn = "" }
+func (a *app) allowReturn() { a.noTakeoverIn, a.passOver = "", passOver{} }
 
 // yieldToCommand is called with each new record. If it shows a new takeover command, an earlier
 // start or permit here no longer moves the app.

@@ -19,6 +19,7 @@ type takeover struct {
 	failback     status.Failback // when this node will ask for the app; empty: it does not wait
 	stalled      bool            // this node wants the app, but waits for a dependency that makes no progress
 	passedOver   Instant         // when this node, after its return, found that it may not take the app; 0: never
+	passOver     passOver
 }
 
 // takeIntent is this node's reason to take the app over.
@@ -248,5 +249,5 @@ func (m *facts) betterNodeWillAsk(a *app, chosenNode node.Name) bool {
 }
 
 func (m *facts) staysDespiteBetterNode(a *app) bool {
-	return a.staysUntilReturn() && len(m.failbackNodes(a)) == 0
+	return a.staysUntilReturn() && len(m.failbackNodes(a)) == 0 || m.staysAfterFailover(a)
 }

@@ -110,6 +110,7 @@ func (w *World) exec(r *run) {
 
 func (w *World) countStart(act machine.StartApp) {
 	w.Stats.Starts++
+	w.startsOf[act.App]++
 	switch act.StartType {
 	case policy.StartFailover:
 		w.Stats.Failovers++

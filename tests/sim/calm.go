@@ -391,6 +391,9 @@ func (w *World) standing(how rest, i int) checkers.Standing {
 			st.Differing = append(st.Differing, n)
 		}
 		b := appHeartbeat(&a.heartbeat, s.App)
+		if b.PassedOver {
+			st.PassedOver = append(st.PassedOver, n)
+		}
 		switch {
 		case w.Knobs.lacks(a.name, i) || b.Unable == status.StandingDisk || b.Unable == status.StandingNoRecords: // the node can't run the app
 		case w.dataBars(a, s.App), w.stateBars(a, s.App):

@@ -18,7 +18,7 @@ import (
 //	C4  at rest, a drain, a takeover and a shutdown move the app with one start
 //	C5  at rest, a failed copy leaves the app where it is: without a restart, or with few if only the last copy fails
 //	C6  at rest, the newest copy replaces a lost holder. For a database that is the newest instant, even beside a newer blurred copy
-//	C7  at rest, the best standby soon has a copy that is as new as any other, so no failback follows a loss
+//	C7  at rest, the best standby soon has a copy that is as new as any other, so it normally replaces a lost holder
 //	C8  only a move replaces the instant of a database by a blurred copy
 
 // ownersKnown is how many moves a copy may miss before it counts as unique.
@@ -225,13 +225,17 @@ func (w *World) loseHolder(m move) {
 	if i := slices.IndexFunc(m.standbys, func(a *simNode) bool { return a != newest }); i >= 0 && d.needsInstant() {
 		w.getAheadBlurred(m.standbys[i], newest, d)
 	}
-	w.fall(m.from)
+	wantOneStart := w.loseMachine(m.from, d.app)
 	for end := w.now + w.boundOfAll(); d.holder == m.from && w.now < end; {
 		w.runUntil(w.now + 100*time.Millisecond)
 	}
 	if d.holder != newest {
 		w.check.Fail("C6", "%s is on %s, but %s had the newest copy", d.app, d.holder.name, newest.name)
 	}
+	for _, a := range w.nodes {
+		a.copyFault = noCopyFails
+	}
+	wantOneStart()
 }
 
 // getAheadBlurred gives one standby a blurred copy that is newer than the instant of another.

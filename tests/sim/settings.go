@@ -80,13 +80,19 @@ func (w *World) loseOwnerAtRest(how rest) {
 	if how != restStart || before.Empty() || k.After || k.BadDisk != "" || w.triesAgain() || !slices.ContainsFunc(standbys, isSame) {
 		return
 	}
-	w.fall(w.nodeOf(before.Node))
+	wantOneStart := w.loseMachine(w.nodeOf(before.Node), app)
 	for end := w.now + w.boundOfAll(); w.appRecord(app).Owner.Node == before.Node && w.now < end; {
 		w.runUntil(w.now + 100*time.Millisecond)
 	}
 	if next := w.appRecord(app).Owner; !next.Empty() && next.Node != before.Node && !isSame(next.Node) {
 		w.check.Fail("S2", "%s has gone to %s, whose settings differ; the standbys were %v", app, next.Node, standbys)
 	}
+	for _, n := range standbys {
+		for _, s := range k.Specs {
+			w.tell(w.nodeOf(n), 0, machine.SettingsCompared{App: s.App})
+		}
+	}
+	wantOneStart()
 }
 
 // typo is a write that fails the check "eligible" in each directory that has it.

@@ -59,6 +59,8 @@ type World struct {
 	stranded     chance
 	judgedWrites map[string]bool // by the ID of the write; see checkStranded
 
+	startsOf map[policy.App]int
+
 	writeBefore []int // for each write of an app, the one before it in the same directory
 	copiesEnd   Time  // when the last copy of a storm ends
 
@@ -179,7 +181,7 @@ func New(seed uint64, k *Knobs) *World {
 		versions: newChance(seed, streamVersions), pulses: newChance(seed, streamPulses), checks: newChance(seed, streamChecks), data: newChance(seed, streamData),
 		frosts: newChance(seed, streamFrosts), rehearsals: newChance(seed, streamRehearsals), leads: map[policy.App]*lead{}, asks: map[string]bool{},
 		settings: newChance(seed, streamSettings), askedBy: map[string]bool{},
-		stranded: newChance(seed, streamStranded), judgedWrites: map[string]bool{},
+		stranded: newChance(seed, streamStranded), judgedWrites: map[string]bool{}, startsOf: map[policy.App]int{},
 		processes: make([]process, 1), pidOf: map[policy.Nonce]checkers.PID{},
 		calls: map[machine.CallID]call{}, runs: map[uint64]*run{},
 		everStopped: map[policy.App]bool{}, confirmed: map[string]bool{}, blocks: map[policy.App]block{},

@@ -15,6 +15,7 @@ type Standing struct {
 	Idle       []node.Name // nodes that are up and permitted, but where the app is not started
 	Barred     []node.Name // nodes that are up, but are not permitted or failed to start the app
 	Differing  []node.Name // nodes with other settings, to which no failback leads
+	PassedOver []node.Name // nodes that a failover has passed over, and that take nothing over until they return
 	Moved      bool        // a command has moved the app at some time
 	Returned   bool        // all candidates got a start command after the app's specification changed
 	Spec       *policy.Spec
@@ -109,7 +110,9 @@ func (st *Standing) best(n node.Name) bool {
 }
 
 func (st *Standing) failsBackFrom(n node.Name) bool {
-	return slices.ContainsFunc(st.Candidates, func(c node.Name) bool { return st.Spec.Better(c, n) && !slices.Contains(st.Differing, c) })
+	return slices.ContainsFunc(st.Candidates, func(c node.Name) bool {
+		return st.Spec.Better(c, n) && !slices.Contains(st.Differing, c) && !slices.Contains(st.PassedOver, c)
+	})
 }
 
 func (c *Checker) settled(a *app, in *instance, st Standing) string {

@@ -81,10 +81,11 @@ func (m *Machine) mayClaim(a *app) bool {
 	case m.candidate(a, rec.Next.Node) && m.nextGoesFirst(a), m.awaitsStart(a), m.awaitsLeaseOfOthers(a), m.awaitsSecondLook(a):
 		return false
 	}
-	if holder := m.keepingOf(a).firstChoice(); holder != "" {
-		return holder == m.cfg.Self
+	holder := m.keepingOf(a).firstChoice()
+	best := m.placeWithHolder(a, holder)
+	if holder != "" {
+		return best == m.cfg.Self
 	}
-	best := m.placeAndCount(a)
 	if a.Spec.Better(best, m.cfg.Self) {
 		a.queue = queue{reason: forBetterNode, node: best}
 		return false

@@ -16,18 +16,10 @@ import (
 // failbackNodes returns the nodes that have the right to take the app from its owner by priority. They are better than
 // the owner, and no candidate with the owner's settings is better than they are, unless a failover has passed it over.
 // All nodes come to the same result, because they use heartbeats and records.
-func (m *facts) failbackNodes(a *app) (nodes []node.Name) {
-	if a.Spec.Takeover != policy.Exclusive {
-		return nil
-	}
-	for _, equals := range a.Spec.Groups {
-		if !a.Spec.Better(equals[0], a.rec.Owner.Node) {
-			return nil
-		}
-		if nodes = slices.DeleteFunc(slices.Clone(equals), func(n node.Name) bool { return !m.candidate(a, n) || m.wasPassedOver(a, n) || m.differsOn(a, n) }); len(nodes) > 0 {
-			break
-		}
-	}
+func (m *facts) failbackNodes(a *app) []node.Name {
+	nodes := a.Spec.Takers(a.rec.Owner.Node, func(n node.Name) bool {
+		return m.candidate(a, n) && !m.wasPassedOver(a, n) && !m.differsOn(a, n)
+	})
 	return slices.DeleteFunc(nodes, func(n node.Name) bool {
 		return m.failedOn(a, n) || a.staysUntilReturn() && !m.hasReturned(a, n) // a failed node is a candidate while the owner is silent
 	})

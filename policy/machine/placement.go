@@ -29,7 +29,21 @@ func (m *facts) countWeights() weights {
 }
 
 // placeAndCount returns the node that should get the app, and adds the app to that node's load.
-func (m *Machine) placeAndCount(a *app) node.Name {
+func (m *Machine) placeAndCount(a *app) node.Name { return m.placeWithHolder(a, "") }
+
+// placeWithHolder is like placeAndCount. The holder is the result of firstChoice, and is a candidate whatever its settings.
+func (m *Machine) placeWithHolder(a *app, holder node.Name) node.Name {
+	candidates := m.shortlist(a, m.contenders(a))
+	if holder != "" {
+		candidates = append(candidates, holder)
+	}
+	n := a.Spec.Choose(a.Spec.Starters(candidates, holder), m.roundLoads(), "") // no owner: the app is free, or leaves its owner
+	m.loads[n]++
+	return n
+}
+
+// contenders returns the nodes that could get the app, without those that come too late in its list to matter.
+func (m *facts) contenders(a *app) []node.Name {
 	var candidates []node.Name
 	for _, equals := range a.Spec.Groups {
 		for _, n := range equals {
@@ -42,9 +56,7 @@ func (m *Machine) placeAndCount(a *app) node.Name {
 			break
 		}
 	}
-	n := a.Spec.Choose(m.shortlist(a, candidates), m.roundLoads(), "") // no owner: the app is free, or leaves its owner
-	m.loads[n]++
-	return n
+	return candidates
 }
 
 // roundLoads counts the loads at their first use in a round, because most rounds never need them.

@@ -2,6 +2,7 @@ package machinetest
 
 import (
 	"errors"
+	"slices"
 	"testing"
 	"time"
 
@@ -154,16 +155,18 @@ func (c *copier) look() {
 	}
 }
 
+func (c *copier) isInUse() bool { return slices.Contains(c.kept.hosts("myapp"), c.name.Base()) }
+
 func (c *copier) standby() appdata.Standby {
 	own := appdata.Judge(c.kept.record, c.name, c.found())
-	return appdata.Standby{Steering: c.steering["myapp"], Record: c.kept.record, Own: own, Every: time.Minute, InUse: len(c.runIDs()) > 0}
+	return appdata.Standby{Steering: c.steering["myapp"], Record: c.kept.record, Own: own, Every: time.Minute, InUse: c.isInUse()}
 }
 
 func (c *copier) offer() ([]appdata.Entry, error) {
 	if c.m == nil {
 		return nil, errors.New("the holder is down")
 	}
-	moment := appdata.Moment{Node: c.name, Now: c.kept.date(), Unstamped: time.Hour, InUse: len(c.runIDs()) > 0}
+	moment := appdata.Moment{Node: c.name, Now: c.kept.date(), Unstamped: time.Hour, InUse: c.isInUse()}
 	return appdata.Offer(c.kept.record, moment, c.found())
 }
 

@@ -56,6 +56,7 @@ type Start struct {
 	Group   []policy.App
 	Home    node.Name // the best node, if the unit runs there now
 	Resumes bool      // a service is down from an earlier step until this one
+	Place   Place
 }
 
 // Move takes an app from a node that is no longer in its list.
@@ -151,6 +152,14 @@ func (p *planner) status(app policy.App) *status.App {
 // group returns the apps that the files keep together with an app, including itself.
 func (p *planner) group(app policy.App) []policy.App {
 	if service := applying.Service(p.wanted, app); slices.Contains(service, app) {
+		return service
+	}
+	return []policy.App{app}
+}
+
+// oldGroup is like group, before the change.
+func (p *planner) oldGroup(app policy.App) []policy.App {
+	if service := applying.Service(p.old, app); slices.Contains(service, app) {
 		return service
 	}
 	return []policy.App{app}

@@ -80,7 +80,11 @@ func (p *planner) start(app policy.App) (obstacle string) {
 		s.Home = best[0]
 	}
 	p.Start = append(p.Start, s)
-	p.describeStart(group)
+	if !p.followsService(head) {
+		s.Place = p.place(group) // it asks awaitsFirstData, which looks at p.Start
+		p.Start[len(p.Start)-1] = s
+	}
+	p.describeStart(s)
 	return ""
 }
 
@@ -152,31 +156,37 @@ func (p *planner) serving(app policy.App) []node.Name {
 	return p.where(func(n Node) bool { return n.stopsUnitOf(app) })
 }
 
-// best returns the nodes of which one gets a distributed app at its start.
+// best returns the hosts of a distributed app that come first in its list.
 func (p *planner) best(app policy.App) []node.Name {
-	hosts := p.hosts(app)
-	for _, equals := range cmp.Or(policy.FindSpec(p.wanted, app), &policy.Spec{}).Groups {
-		if slices.Contains(equals, cmp.Or(hosts...)) {
-			return slices.DeleteFunc(hosts, func(n node.Name) bool { return !slices.Contains(equals, n) })
-		}
-	}
-	return nil
+	return cmp.Or(policy.FindSpec(p.wanted, app), &policy.Spec{}).Starters(p.hosts(app), "")
 }
 
-func (p *planner) describeStart(group []policy.App) {
-	if head := applying.Service(p.wanted, group[0])[0]; head != group[0] {
-		p.effect("start %s on the node of %s", group[0], head)
+func (p *planner) followsService(job policy.App) bool {
+	return applying.Service(p.wanted, job)[0] != job
+}
+
+func (p *planner) describeStart(s Start) {
+	hosts := p.hosts(s.App)
+	switch {
+	case p.followsService(s.App):
+		p.effect("start %s on the node of %s", s.App, applying.Service(p.wanted, s.App)[0])
+		return
+	case policy.FindSpec(p.wanted, s.App) == nil:
+		p.effect("start %s on %s", join(s.Group), join(hosts))
+	default:
+		p.effect("start %s %s", join(s.Group), s.Place.describe())
+	}
+	if len(p.chosen(s.Group)) > 0 && p.awaitsFirstData(s.Group) {
 		return
 	}
-	hosts := p.hosts(group[0])
-	if chosen := p.chosen(group); len(chosen) == 1 && p.awaitsFirstData(group) {
-		p.effect("start %s on %s", join(group), chosen[0])
-		return
-	}
-	p.effect("start %s on %s", join(group), cmp.Or(status.Join(p.best(group[0]), " or "), join(hosts)))
-	for _, app := range group {
-		if serving := p.serving(app); serving != nil && !slices.Contains(serving, hosts[0]) && !p.isCopied(app) {
+	first := cmp.Or(cmp.Or(s.Place.On...), hosts[0])
+	for _, app := range s.Group {
+		if serving := p.serving(app); serving != nil && !slices.Contains(serving, first) && !p.isCopied(app) {
 			p.note("%s changes its machine, and regent copies no data. To keep it on %s, put that node first in its list", app, serving[0])
 		}
+	}
+	staysWithData := len(s.Place.On) == 1 && len(s.Place.Then) == 0 && !s.Place.MayMove && first == p.copiedHolder(s.Group)
+	if best := p.best(s.App); staysWithData && !slices.Contains(best, first) {
+		p.note("%s stays on %s, where its data is. To move it afterwards, run: regent takeover %[1]s --to %[3]s", s.App, first, best[0])
 	}
 }

@@ -25,6 +25,7 @@ func (m *Machine) failedHere(a *app, f fitness.Failure) {
 	}
 	a.fitness.Fail(m.now, f, m.jitter(a))
 	a.take, m.heartbeat.changed = takeNone, true
+	a.passOver.holds = false
 }
 
 // failure describes an end after which this node gives up: a failed start, or the last crash of a loop.

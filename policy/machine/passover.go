@@ -15,7 +15,7 @@ import (
 
 // passOver is what a standby has seen of an app's failover.
 type passOver struct {
-	owner policy.Slot // the owner that this node has last heard; empty: none since its return, or it has released the app
+	owner policy.Slot // the owner in the record, if this node has heard it since its own return
 	holds bool        // a worse node has replaced a lost owner
 }
 
@@ -24,30 +24,37 @@ func (m *Machine) notePassOver(a *app) {
 	if a.rec == nil {
 		return
 	}
-	p, owner := &a.passOver, a.rec.Owner
-	held := p.holds
-	switch {
-	case !m.standsBy(a):
-		*p = passOver{}
-	case owner.Empty():
-		p.owner = policy.Slot{}
-	case !a.Spec.Better(m.cfg.Self, owner.Node):
-		p.holds = false
-	case !p.owner.Empty() && p.owner.Node != owner.Node && m.isGone(p.owner):
-		p.holds = true
+	was := a.passOver
+	a.passOver = passOver{}
+	if m.standsBy(a) {
+		a.passOver.holds = m.isPassedOver(a, was)
+		if owner := a.rec.Owner; !owner.Empty() && (m.ownerHeard(a) || owner.Session == was.owner.Session) {
+			a.passOver.owner = owner
+		}
 	}
-	if m.standsBy(a) && !owner.Empty() && m.ownerHeard(a) {
-		p.owner = owner
-	}
-	if p.holds != held {
+	if a.passOver.holds != was.holds {
 		m.markChanged()
 	}
 }
 
-// standsBy reports whether a failover could pass over this node. The repair of a failed start counts as a return.
+// standsBy reports whether a failover could pass over this node.
 func (m *facts) standsBy(a *app) bool {
 	movesByPriority := a.Spec.Takeover == policy.Exclusive && a.listed(m.cfg.Self) && !m.follows(a)
-	return movesByPriority && !m.absence.lasts && !a.isStopped() && !a.startedAgain() && a.rec.Owner.Node != m.cfg.Self && !a.fitness.Failed()
+	return movesByPriority && !m.absence.lasts && !a.isStopped() && !a.startedAgain()
+}
+
+// isPassedOver compares the record with what this node has seen before. A node where the app has failed is not passed
+// over: it takes the app when somebody has repaired it.
+func (m *facts) isPassedOver(a *app, was passOver) bool {
+	owner := a.rec.Owner
+	switch {
+	case owner.Empty():
+		return was.holds
+	case !a.Spec.Better(m.cfg.Self, owner.Node):
+		return was.holds && a.rec.Pinned // a rehearsal brings the app back to the worse node
+	}
+	isFailover := !was.owner.Empty() && was.owner.Node != owner.Node && m.isGone(was.owner)
+	return was.holds || isFailover && !a.fitness.Failed()
 }
 
 // isGone does not wait for the end of the session, which a mirror may show later than the next claim.

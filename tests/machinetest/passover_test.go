@@ -170,3 +170,18 @@ func TestAStandbyThatWasPassedOverIsNoTrouble(t *testing.T) {
 		}
 	})
 }
+
+func TestARehearsalIsNoReturn(t *testing.T) {
+	aloneAndInGroup(t, withoutChange, func(c *checked) {
+		passOverN2(c)
+		loan := machine.Lent{App: c.apps[len(c.apps)-1].App, To: "n2@h"}
+		c.node("n3").step(loan)
+		c.run(time.Second)
+		c.order("n2", machine.Command{Verb: machine.VerbTakeover, App: "myapp", Trial: true}, "ok")
+		c.order("n3", machine.Command{Verb: machine.VerbTakeover, App: "myapp", Returns: true}, "ok")
+		loan.Ends = true
+		c.node("n3").step(loan)
+		c.run(time.Minute)
+		c.wantStarts("n1 n3 n2 n3", "n3")
+	})
+}

@@ -213,6 +213,7 @@ func sanitizeApps(in []machine.AppHeartbeat) (apps []machine.AppHeartbeat) {
 			a.Data.Copy = sanitizeCopy(a.Data.Copy)
 			a.Crashes.Last.Cause.Kind = labelOrEmpty(a.Crashes.Last.Cause.Kind, idMax)
 			a.About = sanitizeAbout(a.About)
+			a.Setback.Why = truncateText(a.Setback.Why)
 			a.Survival.Killed = truncateText(a.Survival.Killed)
 			apps = append(apps, a)
 		}

@@ -274,7 +274,7 @@ func keyOf(s string) (key policy.Key, ok bool) {
 	name, err := node.Untoken(token)
 	key = policy.Key{Kind: policy.KeyKind(kind), Name: name}
 	switch key.Kind {
-	case policy.KeyApp, policy.KeyPermit, policy.KeyRun, policy.KeyPause:
+	case policy.KeyApp, policy.KeyPermit, policy.KeyRun, policy.KeyHalt, policy.KeyPause:
 		_, badName := policy.ParseApp(name)
 		return key, err == nil && badName == nil || s == string(policy.KeyPause)
 	case policy.KeyNode, policy.KeyDrain, policy.KeyForget:

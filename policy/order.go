@@ -12,6 +12,7 @@ import (
 // next order about the same thing replaces it. It is the value of one of these keys:
 //
 //	run.APP      start, stop, unstop
+//	halt.APP     halt, unhalt: the stop of one member of a group, and its end
 //	drain.NODE   drain, undrain
 //	pause.APP    pause, resume; the key "pause" is for the whole cluster
 //	forget.NODE  forget
@@ -28,6 +29,8 @@ type Order struct {
 	Force  bool        `json:"force,omitempty"`  // drain: also stop apps that no other node can run
 	Run    string      `json:"run,omitempty"`    // forget: the node's last session, or else its last process
 
+	End MemberEnd `json:"end,omitempty"` // halt: the member has ended by itself, and Reason says how
+
 	LoseData bool `json:"lose_data,omitempty"` // drain, undrain, resume: apps may start on incomplete copies of their data
 
 	Node   node.Name    `json:"node"`   // the node that wrote the order
@@ -37,6 +40,15 @@ type Order struct {
 	Extra  Extra        `json:"-"`
 }
 
+// MemberEnd says how a member of a group has ended for good.
+type MemberEnd string
+
+// The ends.
+const (
+	EndedWell  MemberEnd = "normal"
+	EndedBadly MemberEnd = "error"
+)
+
 // OrderVerb says what an order asks for.
 type OrderVerb string
 
@@ -45,6 +57,8 @@ const (
 	OrderStart   OrderVerb = "start"
 	OrderStop    OrderVerb = "stop"
 	OrderUnstop  OrderVerb = "unstop" // ends a stop and starts nothing: an operator has started the app on one node
+	OrderHalt    OrderVerb = "halt"
+	OrderUnhalt  OrderVerb = "unhalt"
 	OrderDrain   OrderVerb = "drain"
 	OrderUndrain OrderVerb = "undrain"
 	OrderPause   OrderVerb = "pause"
@@ -54,6 +68,7 @@ const (
 
 var orderKinds = map[OrderVerb]KeyKind{
 	OrderStart: KeyRun, OrderStop: KeyRun, OrderUnstop: KeyRun,
+	OrderHalt: KeyHalt, OrderUnhalt: KeyHalt,
 	OrderDrain: KeyDrain, OrderUndrain: KeyDrain,
 	OrderPause: KeyPause, OrderResume: KeyPause,
 	OrderForget: KeyForget,
@@ -67,7 +82,7 @@ func (o *Order) Is(v OrderVerb) bool { return o != nil && o.Verb == v }
 
 // HoldsOrder reports whether keys of this kind have an Order as their value.
 func (k KeyKind) HoldsOrder() bool {
-	return k == KeyRun || k == KeyDrain || k == KeyPause || k == KeyForget
+	return k == KeyRun || k == KeyHalt || k == KeyDrain || k == KeyPause || k == KeyForget
 }
 
 // Sentence says what was ordered, by whom and when. A nil zone means UTC.
@@ -75,6 +90,7 @@ func (o *Order) Sentence(zone *time.Location) string {
 	done := map[OrderVerb]string{
 		OrderStart: "started", OrderStop: "stopped", OrderUnstop: "started on one node", OrderDrain: "drained",
 		OrderUndrain: "undrained", OrderPause: "paused", OrderResume: "resumed", OrderForget: "forgotten",
+		OrderHalt: "stopped", OrderUnhalt: "started",
 	}
 	return fmt.Sprintf("%s was %s %s", cmp.Or(o.Name, "the cluster"), done[o.Verb], o.Details(zone))
 }

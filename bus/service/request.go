@@ -67,7 +67,7 @@ var verbs = map[string]struct {
 	VerbStatus:     {[]string{"history", "examine", "page"}, checkStatus},
 	VerbLogs:       {[]string{"app", "from", "tail", "since", "excerpts"}, checkLogs},
 	VerbStart:      {[]string{"app", "type", "cluster", "user"}, checkApp},
-	VerbStop:       {[]string{"app", "all", "cluster", "reason", "user"}, checkApp},
+	VerbStop:       {[]string{"app", "all", "cluster", "member", "reason", "user"}, checkApp},
 	VerbTakeover:   {[]string{"app", "type", "rehearse", "lose_data"}, checkTakeover},
 	VerbPermit:     {[]string{"app", "permitted", "persist"}, checkPermit},
 	VerbReset:      {[]string{"app", "accept_data", "accept_settings", "forget_ports"}, checkApp},
@@ -109,6 +109,7 @@ type Request struct {
 
 	Cluster bool   `json:"cluster,omitempty"` // start or stop the app on all nodes, and keep it so
 	ForMS   int64  `json:"for_ms,omitempty"`  // how long a drain or pause lasts; see Duration
+	Member  bool   `json:"member,omitempty"`  // stop, with cluster: only the app and those that need it, and not its whole group
 	Force   bool   `json:"force,omitempty"`   // also drain apps that no other node can run
 	Reason  string `json:"reason,omitempty"`
 	User    string `json:"user,omitempty"` // who sends the request, in the sender's own words

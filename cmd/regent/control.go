@@ -60,7 +60,9 @@ func newStop() *cobra.Command {
 		Long: `Stops an app in the cluster, and waits until its processes are gone. The app stays stopped until
 you run "regent start". A node that boots with --start does not start it.
 
-With --on, the command acts on one node only, like application:stop in Erlang.
+In a group, the apps that need this one stop too, and return with it. The others keep running.
+
+With --on, the command acts on one node only, and on a whole group, like application:stop in Erlang.
   - If the node runs the app, the app stops. No other node takes over. But the next start on any
     node ends this stop, even --start at a boot.
   - If the node is a standby, the app keeps running. This node does not take over until it restarts.`,
@@ -140,6 +142,7 @@ func newRestart() *cobra.Command {
 		Short: "Stop an app and start it again on the same node",
 		Long: `Stops a running app, starts it again on the same node, and waits until it has run for a second.
 The epoch stays. For a job, the command only ends the run that is under way.
+In a group, the apps that need this one restart too. The others keep running.
 
 The instances of a local app restart one after the other. If one fails, the rest keep running.`,
 		Example: `  regent restart myapp

@@ -3,8 +3,10 @@ package main
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"os"
 	"os/user"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -36,6 +38,9 @@ func (f *orderFlags) gives(verb string, cmd *cobra.Command) *cobra.Command {
 	}
 	if cmd.RunE == nil {
 		cmd.RunE = func(*cobra.Command, []string) error { return f.prepare(carryOut) }
+	}
+	if slices.Contains([]string{service.VerbStop, service.VerbRestart, service.VerbTakeover, service.VerbPermit}, verb) {
+		cmd.Flags().BoolP("yes", "y", false, "don't ask if this also interrupts other apps")
 	}
 	f.bind(cmd)
 	return cmd
@@ -76,8 +81,24 @@ func (f *orderFlags) prepare(then func(context.Context, *client, *remote.Order) 
 		if err != nil {
 			return err
 		}
+		if err := askAboutOthers(f.command, o); err != nil {
+			return err
+		}
 		return then(ctx, c, o)
 	})
+}
+
+// askAboutOthers names the other apps that an order interrupts. Without a terminal it goes on, because scripts have no --yes.
+func askAboutOthers(cmd *cobra.Command, o *remote.Order) error {
+	others := o.Others()
+	if others == "" {
+		return nil
+	}
+	fmt.Fprintf(cmd.ErrOrStderr(), "regent: %s\n", others)
+	if in, ok := cmd.InOrStdin().(*os.File); !ok || !isTerminal(in) {
+		return nil
+	}
+	return confirm(cmd, "Go on?")
 }
 
 // carryOut prints each result as soon as it is known.

@@ -100,6 +100,9 @@ type Outcome struct {
 // app returns the app as it was before the order, or nil.
 func (o *Order) app() *status.App { return o.Before.FindApp(o.App) }
 
+// Others names the other apps that the order interrupts, or is empty. A front end shows that before it calls Do.
+func (o *Order) Others() string { return explain.OthersText(o.Before, o.Action) }
+
 func (o *Order) request() service.Request { return verbOf(o.Action).request(o.Action) }
 
 // say tells the person of one thing that the order has achieved, in whole lines.

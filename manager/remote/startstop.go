@@ -36,7 +36,7 @@ func startedText(app policy.App, a *status.App) string {
 		return fmt.Sprintf("%s is started\n", app)
 	case len(a.RunningOn) > 0:
 		return fmt.Sprintf("%s runs on %s\n", a.Name, status.Join(a.RunningOn, ", "))
-	case a.Node == "":
+	case a.Node == "" || a.IsOut():
 		return fmt.Sprintf("%s is started, but does not run now. See: regent why %[1]s\n", a.Name)
 	}
 	listed := slices.Concat(a.Nodes...)
@@ -52,7 +52,9 @@ func (stop) request(a explain.Action) service.Request {
 }
 
 func (stop) do(ctx context.Context, o *Order) error {
-	if err := o.c.askAny(ctx, o.Before, o.request()); err != nil {
+	r := o.request()
+	r.Member = o.app().Apart // only then, because a node of 0.6.0 refuses this field
+	if err := o.c.askAny(ctx, o.Before, r); err != nil {
 		return err
 	}
 	for _, n := range o.Before.Nodes {
@@ -71,7 +73,7 @@ func (stop) do(ctx context.Context, o *Order) error {
 type restart struct{ aboutApp }
 
 func (restart) check(o *Order) error {
-	if len(o.app().Hosts()) == 0 {
+	if len(o.app().Hosts()) == 0 || o.app().IsOut() {
 		return notRunningError(o.Before, o.app(), o.Verb)
 	}
 	return nil

@@ -23,6 +23,7 @@ var ownKeys = map[string]string{
 	"data":                  "data belongs to one app",
 	"disposable":            "it names the directories or volumes of one app",
 	"cleanup":               "it removes what one app leaves behind, while the others still run",
+	"beside":                "it would put all apps into one group",
 	"with":                  "it would put all apps into one group",
 	"after":                 "the apps that it names would wait for themselves",
 	"included_applications": "only one app may include another",
@@ -71,7 +72,7 @@ func (d *decoder) findTakers(apps map[policy.App]App, shared []leaf) (all []*tak
 		}
 	}
 	for _, t := range all {
-		for _, name := range t.With {
+		for _, name := range t.partners() {
 			t.join(takers[name])
 		}
 		for _, name := range t.Included {
@@ -205,7 +206,7 @@ func ruleFor(l leaf) rule {
 	case "type":
 		return forAllButJobs
 	case "on_crash_loop":
-		return rule{func(t *taker) bool { return !t.isJob() || len(t.With) == 0 }, "apps that are not jobs with the key with"}
+		return rule{func(t *taker) bool { return !t.isJob() || len(t.partners()) == 0 }, "apps that are not jobs with the key with"}
 	case "schedule":
 		return rule{(*taker).isJob, "jobs"}
 	case "max_lag":

@@ -165,39 +165,39 @@ func (f *Foreign) keys() []key {
 
 // App is the definition of an app, including defaults.
 type App struct {
-	Name        policy.App
-	Local       bool     // the app is not distributed: every node that starts it runs its own copy
-	OnEachNode  bool     // a file says that it is local, with "nodes: each"
-	Command     []string // see Defined
-	Unit        string   // a systemd unit that runs instead of a command; with Compose, it is NAME.compose
-	Compose     string   // the file of a Docker Compose project, which a node holds like a unit
-	VolumeDir   string   // the directory on a mount that gets the project's named volumes
-	FloatingIPs []FloatingIP
-	Mounts      []Mount
-	Data        []Storage     // sorted; without the Mounts
-	MaxLag      time.Duration // 0 without Data
-	Disposable  []Storage     // sorted
-	Env         map[string]string
-	Dir         string
-	User, Group string
-	Limits      policy.Limits
-	NoLogin     bool   // the app gets no NATS login ("nats: false")
-	Args        string // JSON; "": not set
-	Type        policy.RestartType
-	Checks      policy.Checks
-	Stop        Stop
-	Restart     policy.Restart
-	Cleanup     Cleanup
-	Announce    Announce
-	Logs        Logs
-	Included    []policy.App
-	With, After []policy.App // as in the files; see Config.Together
-	Takeover    policy.TakeoverMode
-	Failback    policy.Failback
-	Schedule    policy.Schedule
-	OnCrashLoop policy.CrashLoop
-	FullStart   bool           // the file says "start_type: full"
-	StartPhases []policy.Phase // without those of included apps, see Config.Phases
+	Name                policy.App
+	Local               bool     // the app is not distributed: every node that starts it runs its own copy
+	OnEachNode          bool     // a file says that it is local, with "nodes: each"
+	Command             []string // see Defined
+	Unit                string   // a systemd unit that runs instead of a command; with Compose, it is NAME.compose
+	Compose             string   // the file of a Docker Compose project, which a node holds like a unit
+	VolumeDir           string   // the directory on a mount that gets the project's named volumes
+	FloatingIPs         []FloatingIP
+	Mounts              []Mount
+	Data                []Storage     // sorted; without the Mounts
+	MaxLag              time.Duration // 0 without Data
+	Disposable          []Storage     // sorted
+	Env                 map[string]string
+	Dir                 string
+	User, Group         string
+	Limits              policy.Limits
+	NoLogin             bool   // the app gets no NATS login ("nats: false")
+	Args                string // JSON; "": not set
+	Type                policy.RestartType
+	Checks              policy.Checks
+	Stop                Stop
+	Restart             policy.Restart
+	Cleanup             Cleanup
+	Announce            Announce
+	Logs                Logs
+	Included            []policy.App
+	With, Beside, After []policy.App // as in the files; see Config.Together
+	Takeover            policy.TakeoverMode
+	Failback            policy.Failback
+	Schedule            policy.Schedule
+	OnCrashLoop         policy.CrashLoop
+	FullStart           bool           // the file says "start_type: full"
+	StartPhases         []policy.Phase // without those of included apps, see Config.Phases
 
 	CopyEvery      time.Duration // 0: regent does not copy Data
 	CopyBandwidth  policy.Bytes  // per second, for all standbys together; 0: no limit
@@ -314,7 +314,8 @@ func (a *App) specKeys() []key {
 			"With `otp`, a failover has the [start type](erlang.md#start-types-and-phases) `normal`."},
 		{"start_phases", startPhases(&a.StartPhases), "[As in Erlang](erlang.md#start-types-and-phases). Each is `NAME` or `{NAME: ARGS}`."},
 		{"schedule", schedule(a), ""},
-		{"with", otherApps(a, &a.With), "The app runs [on the same node](apps.md#how-do-i-keep-apps-together) as these apps, which start first."},
+		{"with", otherApps(a, &a.With), "The app runs [on the same node](apps.md#how-do-i-keep-apps-together) as these apps, and only while they run."},
+		{"beside", otherApps(a, &a.Beside), "The app runs [on the same node](apps.md#how-do-i-keep-apps-together) as these apps, but does not need them."},
 	}
 }
 

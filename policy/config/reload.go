@@ -136,6 +136,7 @@ func (node Running) plan(files *Config, keepCleanups bool) Reload {
 			r.Renewed = append(r.Renewed, name)
 		}
 		r.Changes = append(r.Changes, changes...)
+		r.Changes = append(r.Changes, compareNeeds(node.Config, files, name)...)
 		if wanted == nil {
 			continue
 		}
@@ -183,7 +184,7 @@ func (node Running) compareApp(old, wanted *App) (changes []Change) {
 		} else if needsRestart(key) && slices.Contains(node.Runs, old.Name) && !old.Schedule.IsSet() { // a job's run goes on
 			c.Effect = Restarts
 			if s := policy.FindSpec(node.Specs, old.Name); s != nil {
-				c.Also = join(s.Together[slices.Index(s.Together, old.Name)+1:], plain)
+				c.Also = join(node.Config.NeededBy(old.Name), plain)
 			}
 		}
 		changes = append(changes, c)

@@ -162,9 +162,9 @@ func (d *decoder) checkJobs(c *Config, groups map[policy.App][]policy.App) {
 				e.Hint = "remove it from after. To run two programs in order, call both from one script"
 			}
 		}
-		for _, other := range a.With {
+		for _, other := range a.partners() {
 			if c.isJob(other) && !a.Schedule.IsSet() {
-				e := d.errorf(d.entryAt[reference(a.Name, "with", other)], "%s can't run with %s, which has a schedule", a.Name, other)
+				e := d.errorf(d.partnerAt(&a, other), "%s can't run with %s, which has a schedule", a.Name, other)
 				e.Hint = "turn it round: give " + string(other) + " the key with: [" + string(a.Name) + "]"
 			}
 		}
@@ -190,7 +190,7 @@ func (c *Config) areJoinedWithoutJobs(apps, members []policy.App) bool {
 	for range members {
 		for _, member := range members {
 			a, _ := c.App(member)
-			if linked := append([]policy.App{a.Name}, a.With...); !a.Schedule.IsSet() && slices.ContainsFunc(linked, func(b policy.App) bool { return slices.Contains(group, b) }) {
+			if linked := append([]policy.App{a.Name}, a.partners()...); !a.Schedule.IsSet() && slices.ContainsFunc(linked, func(b policy.App) bool { return slices.Contains(group, b) }) {
 				group = union(group, linked)
 			}
 		}

@@ -1,6 +1,6 @@
 package config
 
-// This file reads the keys "with" and "after". They define groups of apps and their start order.
+// This file reads the keys "with", "beside" and "after". They define groups of apps and their start order.
 
 import (
 	"cmp"
@@ -10,7 +10,7 @@ import (
 	"github.com/regent/regent/policy/config/tree"
 )
 
-// Together returns the apps that "with" keeps on one node with this app, in the order of their
+// Together returns the apps that "with" and "beside" keep on one node with this app, in the order of their
 // starts. The list includes the app. It is empty if the app is in no group.
 func (c *Config) Together(app policy.App) []policy.App {
 	if s, ok := c.Spec(app); ok {
@@ -34,18 +34,35 @@ func reference(app policy.App, key string, other policy.App) entryID {
 	return entryID{string(app) + "." + key, string(other)}
 }
 
-// findGroups checks "with" and "after", and returns the groups in the order of their starts. It gives
+// partners returns the apps whose node the app shares by its own keys.
+func (a *App) partners() []policy.App { return slices.Concat(a.With, a.Beside) }
+
+// partnerAt returns where the app names one of its partners.
+func (d *decoder) partnerAt(a *App, other policy.App) Position {
+	if slices.Contains(a.With, other) {
+		return d.entryAt[reference(a.Name, "with", other)]
+	}
+	return d.entryAt[reference(a.Name, "beside", other)]
+}
+
+// findGroups checks "with", "beside" and "after", and returns the groups in the order of their starts. It gives
 // every member an entry in distributed.
 func (d *decoder) findGroups(c *Config) map[policy.App][]policy.App {
 	groups := map[policy.App][]policy.App{}
 	for _, a := range c.Apps {
 		d.checkReferences(c, a.Name, "with", a.With)
 		d.checkReferences(c, a.Name, "after", a.After)
-		for _, other := range a.With {
+		d.checkReferences(c, a.Name, "beside", a.Beside)
+		for _, other := range a.Beside {
+			if slices.Contains(a.With, other) {
+				d.errorf(d.entryAt[reference(a.Name, "beside", other)], "%s names %s in with and in beside", a.Name, other).Hint = "keep with if the app can't run without it, and beside otherwise"
+			}
+		}
+		for _, other := range a.partners() {
 			group := slices.Concat(groups[a.Name], groups[other], []policy.App{a.Name, other})
 			slices.Sort(group)
 			if group = slices.Compact(group); len(group) > policy.TogetherMax {
-				d.errorf(d.entryAt[reference(a.Name, "with", other)], "with joins more than %d apps", policy.TogetherMax)
+				d.errorf(d.partnerAt(&a, other), "with joins more than %d apps", policy.TogetherMax)
 				return nil
 			}
 			for _, member := range group {
@@ -59,9 +76,9 @@ func (d *decoder) findGroups(c *Config) map[policy.App][]policy.App {
 	var added []policy.Spec
 	ordered := map[policy.App][]policy.App{}
 	for _, a := range c.Apps {
-		if len(a.With) > 0 && ordered[a.Name] == nil {
+		if len(a.partners()) > 0 && ordered[a.Name] == nil {
 			group := c.startOrder(groups[a.Name])
-			added = append(added, d.shareGroupSpec(c, group, d.entryAt[reference(a.Name, "with", a.With[0])])...)
+			added = append(added, d.shareGroupSpec(c, group, d.partnerAt(&a, a.partners()[0]))...)
 			for _, member := range group {
 				ordered[member] = group
 			}
@@ -110,7 +127,7 @@ func (d *decoder) findCycle(c *Config, groups map[policy.App][]policy.App) bool 
 }
 
 // startOrder returns the order in which a group's apps start. It orders by "after", then by "with" unless
-// that is mutual, then by name. Jobs come last. The input must be sorted by name.
+// that is mutual, then by "beside", then by name. Jobs come last. The input must be sorted by name.
 func (c *Config) startOrder(group []policy.App) (order []policy.App) {
 	rest := convert(group, func(name policy.App) *App {
 		a, _ := c.App(name)
@@ -119,10 +136,12 @@ func (c *Config) startOrder(group []policy.App) (order []policy.App) {
 	waits := func(a *App) (rank int) {
 		for _, other := range rest {
 			if slices.Contains(a.After, other.Name) {
-				return 2
+				return 3
 			}
 			if slices.Contains(a.With, other.Name) && !slices.Contains(other.With, a.Name) {
-				rank = 1
+				rank = 2
+			} else if slices.Contains(a.Beside, other.Name) {
+				rank = max(rank, 1)
 			}
 		}
 		return rank

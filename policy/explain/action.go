@@ -112,7 +112,7 @@ func NodeForOrders(d *status.Document) node.Name {
 
 // MayMove reports whether a command can move the app now, if another node is able to run it.
 func MayMove(d *status.Document, a *status.App) bool {
-	return d.Quorum.OK && !a.Local() && !a.Singleton && a.State != status.AppStopped
+	return d.Quorum.OK && !a.Local() && !a.Singleton && (a.State != status.AppStopped || a.IsOut())
 }
 
 func previewTakeover(d *status.Document, p *Preview, a *status.App, to node.Name) {
@@ -169,6 +169,9 @@ func previewStart(d *status.Document, p *Preview, a *status.App) {
 	switch best := choose(withCompleteData(headOf(d, a)), loadOf(d), nil, willing); {
 	case a.Local():
 		p.add("%s starts on each node that has a command for it", a.Name)
+	case a.IsOut():
+		p.Apps = slices.DeleteFunc(append(slices.Clone(a.Needs), a.Name), func(app policy.App) bool { return !d.FindApp(app).IsOut() })
+		p.add("%s starts on %s, where its group is", status.ListOf(p.Apps), a.Node)
 	case a.Node != "":
 		p.add("%s runs on %s. The other nodes of its list become standbys. If one comes earlier in the list, the app may move there", a.Name, a.Node)
 	case best == "":
@@ -185,12 +188,12 @@ func previewStart(d *status.Document, p *Preview, a *status.App) {
 }
 
 func previewStop(d *status.Document, p *Preview, a *status.App) {
-	if a.Order.Is(policy.OrderStop) {
+	if a.Order.Is(policy.OrderStop) && (!a.Apart || a.Order.Name == string(a.Name)) { // otherwise it would return with the member that it needs
 		p.Refusal = status.OneLine(a.Order.Sentence(d.Zone))
 		return
 	}
-	p.Apps = a.Group()
-	for _, job := range followersOf(d, a) {
+	p.Apps = reachOf(d, a)
+	for _, job := range jobsInReach(d, a) {
 		p.add("the job %s stops too", job.Name)
 	}
 	for _, app := range slices.Backward(p.Apps) {
@@ -211,16 +214,16 @@ func previewStop(d *status.Document, p *Preview, a *status.App) {
 }
 
 func previewRestart(d *status.Document, p *Preview, a *status.App) {
-	if len(a.Hosts()) == 0 {
+	if len(a.Hosts()) == 0 || a.IsOut() {
 		p.Refusal = appSentence(a)
 		return
 	}
-	p.Apps = a.Group()
+	p.Apps = reachOf(d, a)
 	if a.Job != nil && a.Together == nil {
 		p.add("a run of %s that is under way is interrupted. The job stays on %s", a.Name, a.Node)
 		return
 	}
-	for _, job := range followersOf(d, a) {
+	for _, job := range jobsInReach(d, a) {
 		p.add("a run of %s that is under way is interrupted", job.Name)
 	}
 	for _, n := range a.Hosts() {

@@ -247,6 +247,7 @@ var causeWords = map[status.Cause]wording{
 	status.CauseHandOver:       {"{next} has asked for {app}, so the app moves there now", toWatch},
 	status.CauseLeaving:        {"{owner} can't run {app} any longer, so the app stops there", toWatch},
 	status.CauseRestarted:      {"{app} was stopped and started again: the old instance stops first", toWatch},
+	status.CauseGivenUp:        {"the app keeps failing, and no other node is left to try. So its group stays, and the node tries again after a pause", "Fix the cause, then run: regent start {app}"},
 	status.CauseTogether:       {"the app runs on the same node as the other apps of its group", "To see the group, run: regent apps --json"},
 	status.CauseStarting:       {"the program of {app} is starting", "To see its output, run: regent logs {app} --follow"},
 	status.CauseFrozen:         {"{owner} has frozen {app}", toWatch},

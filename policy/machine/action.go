@@ -47,6 +47,7 @@ type (
 		Awaits    string          // see SteerJob
 		GivenUp   node.Name       // the app may start on an incomplete copy of the data that this node has
 
+		Idle        bool // the instance runs no program, and only stamps the data; see apart.go
 		HoldCleanup bool // other apps rely on this one, so its cleanup waits for StopApp or KillApp
 	}
 

@@ -187,6 +187,8 @@ func (m *Machine) isSettled(a *app, held bool) bool {
 	switch rec := a.rec; {
 	case a.Spec == nil:
 		return a.run == nil && !a.started || a.run.works()
+	case a.Setback.Why != "":
+		return false
 	case a.HasAddresses && a.fitness.DependsOnPeers(), m.dataDependsOnPeers(a), m.diskDependsOnPeers(a), m.hasOldSettings(a, m.cfg.Self):
 		return false
 	case rec == nil:

@@ -36,11 +36,13 @@ type app struct {
 	lent  *loan // set while this node leads a rehearsal
 
 	claim        *claim // the right to run the app; nil: none
+	wasIdle      bool   // its last instance here was idle
 	hasClaimed   bool   // this process has owned the app
 	firstAttempt bool   // this node makes the first start after a start command, and has not completed it
 	run          *run   // the processes; nil: none
 	crashes      crashes.State
 	attempt      attempt
+	setback
 	fitness      fitness.State
 	data         appdata.Report   // see DataChecked
 	found        *policy.Stranded // see StateFound; nil: this node has not looked under its claim
@@ -144,6 +146,7 @@ func (m *Machine) decideAbout(a *app) {
 	m.compareReach(a)
 	m.forgetCrashes(a)
 	m.reportEarlierCleanupFailure(a)
+	m.leaveHalt(a)
 	m.followOrder(a)
 	if a.Spec == nil {
 		m.decideLocal(a) // may make the app distributed
@@ -162,6 +165,7 @@ func (m *Machine) decideApp(a *app) {
 	m.noteSlowStart(a)
 	m.keepingOf(a).decide(m)
 	m.decideRecheck(a)
+	m.decideSetback(a)
 	m.supervise(a)
 	m.watchOwner(a)
 	m.doubtSecondInstances(a)
@@ -266,6 +270,11 @@ func (m *Machine) appWriteAccepted(r *request, value policy.Record) {
 		m.heartbeat.changed = a.fitness.Retrying() || m.heartbeat.changed
 		if old.First != policy.FirstNone {
 			a.crashes.ClaimedAfterStart()
+			if !m.follows(a) {
+				for _, b := range m.group(a) {
+					m.forgetEnd(b)
+				}
+			}
 		}
 		a.firstAttempt = old.First != policy.FirstNone || a.firstAttempt && m.mine(old.Owner)
 		m.emitClaim(a, r)

@@ -18,6 +18,8 @@ type call struct {
 	app  *app     // nil: the command is not about one app
 	at   Instant  // when the command was given, or the barrier ended
 
+	named *app // start: the member that the command names
+
 	tookEffect bool // the machine has sent TookEffect
 
 	restarts   []*app          // reload: the apps that have not started again yet
@@ -79,14 +81,22 @@ func (m *Machine) begin(c *call) *Refusal {
 	if refusal, handled := m.commandJob(a, c); handled {
 		return refusal
 	}
+	if halt := m.haltOf(a); c.Verb == VerbStart && !c.Cluster && !c.AtBoot && halt != nil && a.started {
+		if c.By == "" && halt.End == "" { // a program does not overrule an operator
+			return refuseStopped(a, halt)
+		}
+		c.Cluster = true // the member can only start where its group is
+	}
 	switch {
+	case c.Cluster && c.Verb == VerbStop && c.Member:
+		return m.commandHalt(a, c)
 	case c.isPause() || c.Cluster && (c.Verb == VerbStart || c.Verb == VerbStop):
-		c.app = m.head(a)
+		c.app, c.named = m.head(a), a
 		return m.commandOrder(c)
 	case c.Verb == VerbStart && m.isOrderedToStop(a):
 		c.app = m.head(a)
 		return m.startDespiteStop(c.app, c)
-	case m.head(a) != a && c.Verb != VerbReset:
+	case m.head(a) != a && c.Verb != VerbReset && (c.Verb != VerbRestart || !a.knowsNeeds()):
 		return m.commandFollower(a, c)
 	}
 	c.app, c.list = a, &a.callers

@@ -18,7 +18,7 @@ type Capability int
 // The capabilities. Each includes the earlier ones.
 const (
 	Unnumbered Capability = iota // version 0.6.0, or an earlier one
-	Numbered                     // version 0.7.0
+	Numbered                     // version 0.7.0: it follows the halt of a member
 
 	currentCapability = Numbered
 )

@@ -278,7 +278,10 @@ func (m *Machine) clusterStartResult(a *app, c *call) (bool, *Refusal) {
 	case a.isStopped():
 		return !m.live(rec.Owner), nil // the app has run and ended
 	case m.isRunning(a) && !a.startedAgain():
-		return m.liveOwner(a) != "" && !m.live(rec.Next) && !m.awaitsTakeover(a, c) && !m.awaitsJobStarts(a), nil
+		if m.liveOwner(a) == "" || m.live(rec.Next) || m.awaitsTakeover(a, c) || m.awaitsJobStarts(a) {
+			return false, nil
+		}
+		return m.membersResult(c)
 	case rec != nil && m.failedEverywhere(a, c):
 		return true, &Refusal{RefuseFailed, rec.Error}
 	case m.liveOwner(a) != "":

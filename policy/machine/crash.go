@@ -21,7 +21,7 @@ func (m *Machine) decideRestart(a *app, c *claim, e *runEnd) {
 		c.state, c.restart = claimRestarting, m.now
 	case e.stopped(), !a.isCrash(*e):
 	case e.couldNotStart() && (e.followUp == tryNextNode || c.progress != startCompleted):
-		m.failedHere(a, e.failure(m.now))
+		m.giveUpHere(a, *e)
 	default: // a crash, or a restart that failed
 		if at := m.countCrash(a, e); e.followUp == restartHere {
 			c.state, c.restart = claimRestarting, at
@@ -43,14 +43,21 @@ func (m *Machine) countCrash(a *app, e *runEnd) Instant {
 		e.followUp = restartHere
 		return at
 	case e.couldNotStart():
-		m.failedHere(a, e.failure(m.now))
+		m.giveUpHere(a, *e)
 	case a.onCrashLoop() == policy.CrashNextNode:
 		e.followUp, e.cause.CrashLoop = tryNextNode, true
-		m.failedHere(a, e.failure(m.now))
+		m.giveUpHere(a, *e)
 	case a.Restart.Max > 0:
 		e.cause.CrashLoop = true
 	}
 	return 0
+}
+
+// giveUpHere lets the next node try, unless the rest of the app's group should stay here.
+func (m *Machine) giveUpHere(a *app, e runEnd) {
+	if !m.staysAfterFailure(a, e) {
+		m.failedHere(a, e.failure(m.now))
+	}
 }
 
 // hasNextNode reports whether another node would start the app at once if this node released it.
@@ -153,6 +160,7 @@ func (m *Machine) forgetCrashes(a *app) {
 		m.markDirty()
 	case m.passed(c.ForgiveAt(a.Restart)):
 		c.Forgive()
+		a.setback.pause = 0
 		a.fitness.RanWell(m.now)
 		m.markChanged()
 	}
@@ -171,19 +179,19 @@ func (a *app) isBetweenRuns() bool {
 // hasFollowerDown reports whether the app is a group's head, and a follower is not healthy. The head holds the
 // pause of the whole group, so it must not forget that pause while only the head is healthy.
 func (m *facts) hasFollowerDown(a *app) bool {
-	return !m.follows(a) && slices.ContainsFunc(m.later(a), func(b *app) bool { return !m.isHealthy(b) })
+	return !m.follows(a) && slices.ContainsFunc(m.later(a), func(b *app) bool { return !m.isHealthy(b) && !m.isStoppedInGroup(b) })
 }
 
 // isHealthy reports whether an instance of the app has completed its start and still runs, and its health check does not fail.
 func (m *facts) isHealthy(a *app) bool {
 	switch r := a.run; {
 	case r != nil:
-		return r.up && r.goneAt == 0 && r.condition.Check == ""
+		return r.up && !r.idle && r.goneAt == 0 && r.condition.Check == ""
 	case !m.isRunning(a):
 		return false
 	}
 	owner := m.reportOf(a, a.rec.Owner.Node)
-	return owner.Run != 0 && owner.Check == ""
+	return owner.Run != 0 && !owner.Idle && owner.Check == ""
 }
 
 // allFailed reports whether the app has failed on every node where it is started.

@@ -112,6 +112,8 @@ type AppHeartbeat struct {
 	Reach    policy.Reach    `json:"reach,omitzero"`
 	Data     appdata.Report  `json:"data,omitzero"`
 	Survival status.Survival `json:"survives,omitzero"`
+	Idle     bool            `json:"idle,omitempty"` // the instance runs no program; see apart.go
+	Setback  Setback         `json:"setback,omitzero"`
 	Differs  bool            `json:"differs,omitempty"` // see SettingsCompared
 
 	PassedOver bool `json:"passed_over,omitempty"` // see passover.go
@@ -334,6 +336,7 @@ func (m *Machine) appHeartbeat(a *app) AppHeartbeat {
 	}
 	ab.Crashes = m.crashReport(a)
 	ab.Differs = a.differs
+	ab.Idle, ab.Setback = a.run.isIdle(), a.Setback
 	ab.Failback, ab.Stalled, ab.Returned = a.failback, a.stalled, m.tellsReturn(a)
 	if a.passOver.holds {
 		ab.PassedOver, ab.Stalled = true, true // Stalled keeps nodes of 0.6.0 from waiting for this one

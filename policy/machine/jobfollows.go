@@ -124,6 +124,8 @@ func (m *facts) jobStartResult(a, head *app) (bool, *Refusal) {
 		return true, nil
 	case head.rec == nil && !m.runOrder(head).Is(policy.OrderStart), head.isStopped(), owner == "" && (!m.anyMayRun(head) || m.awaitsReturn(head) || m.mayWaitForEver(head)):
 		return true, refuse(RefuseNowhere, "%s is started, and runs as soon as %s runs. See: regent why %[2]s", a.App, head.App)
+	case m.outCause(a) != nil:
+		return true, refuse(RefuseNowhere, "%s is started, and runs as soon as %s runs. See: regent why %[2]s", a.App, m.outCause(a).App)
 	case m.jobIsBarred(a, head):
 		return true, refuse(RefuseNowhere, "%s is started, but can't run on %s, which has %s. See: regent why %[1]s", a.App, owner, head.App)
 	}
@@ -140,7 +142,9 @@ func (m *facts) jobIsBarred(a, head *app) bool {
 const jobsSettleMax = 5 * time.Second
 
 func (m *facts) awaitsJobStarts(head *app) bool {
-	starts := func(job *app) bool { return !m.isStoppedAlone(job) && !m.isRunning(job) && !m.jobIsBarred(job, head) }
+	starts := func(job *app) bool {
+		return !m.isStoppedAlone(job) && m.outCause(job) == nil && !m.isRunning(job) && !m.jobIsBarred(job, head)
+	}
 	return slices.ContainsFunc(m.jobsOf(head), starts) && !m.passed(head.since.Add(jobsSettleMax))
 }
 
@@ -164,7 +168,7 @@ func (m *facts) killsJobAt(job *app) Instant {
 	service := m.serviceOf(job)
 	switch {
 	case service == nil || !job.run.stopping():
-	case slices.ContainsFunc(service, func(b *app) bool { return b.run != nil && b.run.goneAt != 0 }):
+	case slices.ContainsFunc(service, func(b *app) bool { return b.run != nil && b.run.goneAt != 0 && job.needsMember(b) }):
 		return job.run.job.stopped.Add(jobStopMaxDown)
 	case m.missingMember(job) != nil || m.groupStopReason(job) != "":
 		return job.run.job.stopped.Add(jobStopMax)
@@ -175,7 +179,7 @@ func (m *facts) killsJobAt(job *app) Instant {
 // awaitsJobStops reports whether a member of a service must let a job stop first, which may use its disk.
 func (m *facts) awaitsJobStops(a *app) bool {
 	return slices.ContainsFunc(m.jobsOf(a), func(job *app) bool {
-		if job.run == nil || job.run.stuckPID != 0 {
+		if job.run == nil || job.run.stuckPID != 0 || !job.needsMember(a) && m.groupStopReason(job) == "" {
 			return false
 		}
 		at := m.killsJobAt(job)

@@ -39,7 +39,7 @@ func (m *Machine) decideLocal(a *app) {
 	case a.run == nil && want && !a.admitted && m.awaitedApp(a) != nil:
 	case a.run == nil && want && (a.admitted || m.admits(a)) && m.passed(a.restartAt):
 		a.admitted = true
-		m.start(a, &claim{startType: policy.StartNormal}, nil)
+		m.start(a, &claim{startType: policy.StartNormal}, nil, false)
 	case a.run != nil && !want:
 		m.stop(a, "stopped")
 	case a.run != nil && a.run.restart != "":

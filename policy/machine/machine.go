@@ -117,7 +117,8 @@ type AppConfig struct {
 	CleanupBlocks   bool             // after a failed cleanup, no node starts the app until a reset
 	EligibleRetries int              // after this many failures of the check "eligible" in a row, the owner hands over; 0: there is no check
 	HasAddresses    bool             // ReachProbed will tell whether clients could reach them here
-	HasData         bool             // DataChecked will tell whether this node has the app's data
+	Needs           Needs
+	HasData         bool // DataChecked will tell whether this node has the app's data
 
 	Freeze policy.Freeze
 }

@@ -97,6 +97,11 @@ func (m *Machine) learnOrder(c policy.Record) {
 	if a := m.appOf[policy.App(c.Key.Name)]; a != nil && c.Key.Kind == policy.KeyRun {
 		m.followMissedStop(a, was, o)
 		m.touch(a)
+	} else if a != nil && c.Key.Kind == policy.KeyHalt {
+		if was == nil || was.ID != o.ID {
+			m.learnHalt(a, o)
+		}
+		m.touch(a)
 	} else {
 		m.touchAll()
 	}
@@ -164,6 +169,9 @@ func (m *Machine) queueOrder(c *call, o policy.Order) {
 		scope := m.orderScope(c.app, o.Key().Kind)
 		if n := len(m.groupOrSelf(c.app)); o.Is(policy.OrderStart) || o.Is(policy.OrderUnstop) {
 			scope = slices.Concat(scope[n:], scope[:n]) // if this node dies halfway, a job's old stop must not look like its own
+		}
+		if c.named != nil && o.Is(policy.OrderStart) {
+			c.unwritten = m.haltsToEnd(c.named)
 		}
 		for _, b := range scope { // each member keeps the order if the group changes
 			c.unwritten = append(c.unwritten, m.orderRecord(policy.Key{Kind: o.Key().Kind, Name: string(b.App)}))
@@ -262,6 +270,9 @@ func (m *Machine) writeOrderOf(c *call, r *orderRecord) {
 		m.markDirty()
 		return
 	}
+	if r.key.Kind == policy.KeyHalt && o.Is(policy.OrderStart) {
+		o.Verb = policy.OrderUnhalt
+	}
 	if c.For > 0 {
 		o.Until = m.cfg.Wall().Add(c.For)
 	}
@@ -279,9 +290,15 @@ func (m *facts) nextSerial(a *app, kind policy.KeyKind) int64 {
 	if a == nil {
 		return serial
 	}
+	kinds := []policy.KeyKind{kind}
+	if kind == policy.KeyRun || kind == policy.KeyHalt { // one start writes both
+		kinds = []policy.KeyKind{policy.KeyRun, policy.KeyHalt}
+	}
 	for _, b := range slices.Concat(m.serviceOf(a), m.orderScope(a, kind)) {
-		if last := orderAbout(m, kind, b.App); last != nil {
-			serial = max(serial, last.Serial+1)
+		for _, k := range kinds {
+			if last := orderAbout(m, k, b.App); last != nil {
+				serial = max(serial, last.Serial+1)
+			}
 		}
 	}
 	return max(serial, m.carriedOut(a)+1)
@@ -342,7 +359,7 @@ func (m *Machine) orderResult(c *call) (bool, *Refusal) {
 		return true, m.giveUpOrder(c, noQuorum)
 	}
 	o := orderAbout(&m.facts, c.order.Key().Kind, c.order.Name)
-	if c.app != nil {
+	if c.app != nil && !c.order.Is(policy.OrderHalt) {
 		o = m.groupOrder(c.app, o.Key().Kind)
 	}
 	switch behind := m.nodeBehind(c.writtenRev); {
@@ -361,6 +378,8 @@ func (m *Machine) orderResult(c *call) (bool, *Refusal) {
 		return m.clusterStartResult(c.app, c)
 	case o.Is(policy.OrderStop):
 		return m.isGoneEverywhere(c.app), nil
+	case o.Is(policy.OrderHalt):
+		return m.haltResult(c.app), nil
 	case o.Is(policy.OrderDrain):
 		return m.drainResult(node.Name(o.Name), c)
 	}

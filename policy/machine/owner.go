@@ -24,7 +24,7 @@ func (m *Machine) decideOwned(a *app) {
 	}
 	a.take = takeNone
 	rec, c := a.rec, a.claim
-	switch up := a.run.works() && rec.Phase == policy.PhaseStarting && !m.awaitsFollowers(a); {
+	switch up := m.isUp(a) && rec.Phase == policy.PhaseStarting && !m.awaitsFollowers(a); {
 	case up && m.claimsGoFirst():
 		a.queue.reason = forClaims
 	case up:

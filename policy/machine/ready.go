@@ -130,7 +130,7 @@ func (m *facts) readyOn(a *app) []node.Name {
 		n = a.rec.Owner.Node
 	}
 	_, stuck := m.stuckProcess(a)
-	if unready, _ := m.readinessOn(a, n); n == "" || unready || stuck != 0 {
+	if unready, _ := m.readinessOn(a, n); n == "" || unready || stuck != 0 || m.isIdleOn(a, n) {
 		return nil
 	}
 	return []node.Name{n}

@@ -91,7 +91,7 @@ func (m *Machine) learn(c policy.Record) {
 		m.learnPermit(c)
 	case policy.KeyConfig:
 		m.learnSpec(c)
-	case policy.KeyRun, policy.KeyDrain, policy.KeyPause, policy.KeyForget:
+	case policy.KeyRun, policy.KeyHalt, policy.KeyDrain, policy.KeyPause, policy.KeyForget:
 		m.learnOrder(c)
 	}
 }

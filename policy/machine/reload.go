@@ -114,6 +114,7 @@ func (m *Machine) renew(a *app) {
 	m.head(a).fitness.Reloaded(a.App)
 	a.fitness.DropProblem()
 	a.crashes.Reset()
+	m.forgetEnd(a)
 	a.attempt, a.restartAt = attempt{}, 0
 	if a.claim != nil {
 		a.claim.restart = 0

@@ -8,6 +8,7 @@ func (m *Machine) commandReset(a *app) {
 		}
 		b.fitness.Reset()
 		b.crashes.Reset()
+		b.setback = setback{}
 		b.attempt, b.restartAt = attempt{}, 0
 		if b.claim != nil {
 			b.claim.restart = 0

@@ -25,6 +25,8 @@ type run struct {
 	state   runState
 	up      bool // the start is complete; may become true in any runState
 
+	idle bool // it runs no program; see apart.go
+
 	goneAt    Instant // since when only its cleanup is left; 0: its processes may be alive
 	detached  bool    // its cleanup no longer needs this process
 	restart   string  // why the instance must stop and start again; empty: no restart is due
@@ -63,6 +65,11 @@ func (r *run) endsForGood() bool { return r.state == runStopping || r.state == r
 
 // works reports whether there is an instance on which other apps can rely.
 func (r *run) works() bool { return r.isIntact() && !r.frost.Holds() }
+
+func (r *run) isIdle() bool { return r != nil && r.idle }
+
+// serves is like works, but false for an idle instance.
+func (r *run) serves() bool { return r.works() && !r.idle }
 
 // isIntact is like works, but the instance may be frozen.
 func (r *run) isIntact() bool {
@@ -142,6 +149,8 @@ func (m *Machine) startOwned(a *app) {
 	switch c := a.claim; {
 	case c == nil || a.run != nil || c.state == claimReleased || !m.lease.Valid(m.now) || c.session != m.lease.Session():
 	case !m.ownsByClaim(a) || !m.runnable(a) || m.stopReason(a) != "" || a.durable < c.epoch:
+	case m.whyIdle(a) != "":
+		m.startIdle(a, c)
 	case !m.turnToStart(a):
 	case m.mountBar(a) != "":
 	case c.state != claimActive && a.reasserting():
@@ -157,15 +166,20 @@ func (m *Machine) startOwned(a *app) {
 			m.timeStart(a, c)
 		}
 		c.state, c.end, c.progress = claimActive, nil, max(c.progress, startBegun)
-		m.start(a, c, a.Spec.StartPhases)
+		m.start(a, c, a.Spec.StartPhases, false)
 	}
 }
 
 // start starts an instance. For a local app, c has no epoch and no session.
-func (m *Machine) start(a *app, c *claim, phases []policy.Phase) {
-	a.crashes.Starting()
+func (m *Machine) start(a *app, c *claim, phases []policy.Phase, idle bool) {
+	if !idle {
+		a.crashes.Starting()
+	}
 	m.runSeq++
 	a.run = &run{id: m.runSeq, began: m.now, beganWall: m.cfg.Wall(), nonce: c.nonce, epoch: c.epoch, claimed: c.epoch, session: c.session}
+	a.run.idle = idle
+	a.run.slow = a.wasIdle && !idle // the record says "running" already, so only heartbeats can tell of this start
+	a.wasIdle = idle
 	if a.run.job.schedule = a.schedule(); a.schedule().IsSet() {
 		a.run.job.awaits = m.whyRunsWait(a)
 	}
@@ -176,7 +190,9 @@ func (m *Machine) start(a *app, c *claim, phases []policy.Phase) {
 	}
 	m.heartbeat.changed = true
 	m.emitRun(a, a.run, audit.AppStarting, string(c.startType))
-	start := StartApp{Run: a.run.id, App: a.App, Session: c.session, Epoch: c.epoch, StartType: c.startType, From: c.from, Phases: phases, Schedule: a.schedule(), HoldCleanup: len(m.later(a))+len(m.jobsOf(a)) > 0}
+	start := StartApp{Run: a.run.id, App: a.App, Session: c.session, Epoch: c.epoch, StartType: c.startType, From: c.from, Phases: phases, Schedule: a.schedule()}
+	start.Idle = idle
+	start.HoldCleanup = !idle && len(m.dependants(a))+len(m.jobsOf(a)) > 0
 	start.Together, start.Awaits = names(m.reliesOn(a)), a.run.job.awaits
 	start.GivenUp = a.givenUp
 	if m.serviceOf(a) != nil {
@@ -203,6 +219,7 @@ func (m *Machine) supervise(a *app) {
 		if a.run.job.steer(m, a, why != ""); why != "" && m.turnToStop(a) && !m.awaitsJob(a) {
 			m.stop(a, why)
 		}
+		m.followIdleness(a)
 		m.prepareRestart(a)
 	default:
 		m.checkNewOwner(a)
@@ -282,8 +299,11 @@ func (in Started) apply(m *Machine) {
 	}
 	a.run.up, a.run.pid, a.run.freezeBar = true, in.PID, in.bar()
 	a.run.ownAddress = in.OwnAddress
-	a.crashes.Started()
 	a.endFailover()
+	if a.run.idle {
+		return
+	}
+	a.crashes.Started()
 	if a.StartLimit > 0 {
 		a.crashes.Exclude(m.now.Sub(a.run.began)) // otherwise slow starts would hide a crash loop
 	}
@@ -346,7 +366,7 @@ func (m *Machine) runEnded(id InstanceID, e runEnd) {
 		m.dropClaim(a, "it has ended while it was frozen")
 	}
 	groupStops := m.groupStopReason(a) != ""
-	pauses := !groupStops && (r.state == runPausing || r.state < runPausing && m.missingMember(a) != nil)
+	pauses := !groupStops && (r.state == runPausing || r.state < runPausing && !r.idle && (m.missingMember(a) != nil || m.whyIdle(a) != ""))
 	if r.stopping() || groupStops || pauses { // a member may end before its turn to stop
 		e.kind = endStopped
 	}
@@ -361,6 +381,7 @@ func (m *Machine) runEnded(id InstanceID, e runEnd) {
 	if r.state == runTimedOut {
 		e = a.timedOut(r, e)
 	}
+	stays := false
 	if a.Spec == nil {
 		e.reruns = m.reruns(a, r, e)
 		m.localEnded(a, &e)
@@ -369,16 +390,20 @@ func (m *Machine) runEnded(id InstanceID, e runEnd) {
 		if pauses {
 			e.followUp = restartHere
 			c.state, c.end = claimRestarting, &e
+		} else if r.idle && !e.stopped() && m.idleFailed(a, c, e) {
+			m.emitRun(a, &run{id: r.id, epoch: r.epoch}, audit.AppStartFailed, e.text())
+			return
 		} else if c.end == nil || c.end.of == nil { // otherwise a follower has ended the claim
 			e = m.endOnTrial(a, e)
 			e.afterThaw = r.hasJustThawed(m.now)
 			e.reruns = m.reruns(a, r, e)
 			m.decideRestart(a, c, &e)
 			e.doubt = m.doubtAbout(a, e)
+			stays = m.endAlone(a, c, e)
 			m.endGroup(a)
 		}
 	}
-	if r.state == runTimedOut && a.StartLimit > 0 && a.onCrashLoop() == policy.CrashNextNode {
+	if r.state == runTimedOut && !stays && a.StartLimit > 0 && a.onCrashLoop() == policy.CrashNextNode {
 		m.head(a).fitness.StartTimedOut()
 	}
 	if !e.stopped() && !e.reruns {
@@ -399,6 +424,9 @@ func (m *Machine) runEnded(id InstanceID, e runEnd) {
 
 // emitRun emits an event about an instance.
 func (m *Machine) emitRun(a *app, r *run, what audit.EventType, why string) {
+	if r.idle {
+		return
+	}
 	event := audit.Event{
 		Type: what, App: a.App, Node: m.cfg.Self, Epoch: r.epoch, Detail: why,
 		Session: r.session, Claim: r.nonce, Run: uint64(r.id),

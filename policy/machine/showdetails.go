@@ -265,6 +265,9 @@ func (m *display) addGroups(all []status.App) {
 			s.State, s.Cause, s.FailoverAt = status.AppWaiting, status.CauseTogether, 0
 		}
 	}
+	for i := range all { // after all followers have read the state of their head
+		m.showApart(m.findApp(all[i].Name), &all[i])
+	}
 }
 
 // withCopiesOf returns the candidates of a group, with the copies of one member.

@@ -188,26 +188,23 @@ func (m *facts) reliesOn(a *app) []*app {
 }
 
 // turnToStart reports whether the group lets a member start. This node must own all members, so that
-// none still runs elsewhere. The earlier ones must be up, and the later ones gone.
+// none still runs elsewhere. Those that it needs must be up, and those that need it gone.
 func (m *facts) turnToStart(a *app) bool {
 	ownsAll := !slices.ContainsFunc(m.group(a), func(b *app) bool { return !m.ownsByClaim(b) })
-	return ownsAll && m.missingMember(a) == nil && m.laterAreGone(a) && m.groupStopReason(a) == ""
+	return ownsAll && m.missingMember(a) == nil && m.dependantsAreGone(a) && m.groupStopReason(a) == ""
 }
 
-// missingMember returns an earlier member of the app's group that does not work, or nil.
+// missingMember returns a member that the app needs, and that does not work, or nil.
 func (m *facts) missingMember(a *app) *app {
-	if b := firstWhere(m.reliesOn(a), func(b *app) bool { return b == a || !b.run.works() }); b != a {
-		return b
-	}
-	return nil
+	return firstWhere(m.reliesOn(a), func(b *app) bool { return a.needsMember(b) && !b.run.serves() })
 }
 
-// prepareRestart prepares a group for the restart of a member. First the later members stop in reverse
+// prepareRestart prepares a group for the restart of a member. First those that need it stop in reverse
 // order, and keep their claims. Then the member stops, or runs its cleanup if it has ended by itself.
 func (m *Machine) prepareRestart(a *app) {
 	switch missing := m.missingMember(a); {
 	case a.run.state != runActive || !m.turnToStop(a):
-	case missing != nil:
+	case missing != nil && !a.run.idle:
 		m.stop(a, missing.whyMissing(a))
 		a.run.state = runPausing
 	case a.run.goneAt != 0:
@@ -221,14 +218,23 @@ func (m *Machine) prepareRestart(a *app) {
 
 // whyMissing says why an app that relies on this one stops.
 func (a *app) whyMissing(to *app) string {
+	if a.run != nil && a.run.restart == "stopped" {
+		return fmt.Sprintf("%s is stopped", a.App)
+	}
 	if to.schedule().IsSet() && a.run != nil && a.run.restart != "" {
 		return fmt.Sprintf("%s restarts (%s)", a.App, a.run.restart)
 	}
 	return fmt.Sprintf("%s has ended", a.App)
 }
 
-// turnToStop reports whether a member of a group may stop now. Members stop in reverse start order, after their jobs.
-func (m *facts) turnToStop(a *app) bool { return m.laterAreGone(a) && !m.awaitsJobStops(a) }
+// turnToStop reports whether a member of a group may stop now. Each stops after the members and jobs that need it.
+func (m *facts) turnToStop(a *app) bool {
+	return a.run.isIdle() || m.dependantsAreGone(a) && !m.awaitsJobStops(a)
+}
+
+func (m *facts) dependantsAreGone(a *app) bool {
+	return !slices.ContainsFunc(m.later(a), func(b *app) bool { return b.run != nil && !b.run.idle && b.needsMember(a) })
+}
 
 func (m *facts) laterAreGone(a *app) bool {
 	return !slices.ContainsFunc(m.later(a), func(b *app) bool { return b.run != nil })

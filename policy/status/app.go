@@ -29,7 +29,7 @@ const (
 	AppBlocked     AppState = "blocked"      // the app can't run until somebody removes the cause, which the status names
 )
 
-// App describes one app. While it does not run, Node is empty, Epoch is its last epoch, and Since is the
+// App describes one app. While it does not run, Node is empty, unless its group runs on. Epoch is then its last epoch, and Since is the
 // time of the last change. StartType and From are the values passed to the app at its start.
 type App struct {
 	Name       policy.App         `json:"name"`
@@ -50,6 +50,8 @@ type App struct {
 	WaitingFor node.Name          `json:"waiting_for,omitempty"`
 	Next       node.Name          `json:"next,omitempty"`     // the node that has asked to take the app over
 	Together   []policy.App       `json:"together,omitempty"` // the app's group, in start order
+	Needs      []policy.App       `json:"needs,omitempty"`    // the members of its group without which it does not run
+	Apart      bool               `json:"apart,omitempty"`    // a stop leaves some of its group running
 	Follows    policy.App         `json:"follows,omitempty"`  // of a job: the app, or the first app of the group, on whose node it runs
 	After      []policy.App       `json:"after,omitempty"`    // these apps must run before this app starts
 	Error      string             `json:"error"`
@@ -165,4 +167,10 @@ type Difference struct {
 	Node  node.Name `json:"node"`
 	Name  string    `json:"name"` // see standby.Fingerprint
 	Lacks bool      `json:"lacks,omitempty"`
+}
+
+// IsOut reports whether the app does not run, while its group has a node. That node keeps the app's place. The app may be nil.
+func (a *App) IsOut() bool {
+	isDown := a != nil && (a.State == AppStopped || a.Cause == CauseGivenUp || a.State == AppBlocked && a.Cause == CauseTogether)
+	return isDown && a.Node != "" && len(a.Together) > 0
 }

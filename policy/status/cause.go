@@ -27,6 +27,7 @@ const (
 	CauseRestarted Cause = "restarted"
 	CauseStarting  Cause = "starting"
 	CauseFrozen    Cause = "frozen"
+	CauseGivenUp   Cause = "no_node_left"
 	CauseTogether  Cause = "with"
 	CauseAfter     Cause = "after"
 	CauseLocal     Cause = "local"

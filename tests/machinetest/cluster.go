@@ -493,6 +493,12 @@ func (n *testNode) after(d time.Duration, do func()) {
 func (n *testNode) start(a machine.StartApp) {
 	r := &testRun{start: a}
 	n.runs[a.Run] = r
+	if a.Idle {
+		n.c.tell("%s IDLE %s epoch=%d", n.name.Base(), a.App, a.Epoch)
+		r.up = true
+		n.after(0, func() { n.step(machine.Started{Run: a.Run, Freezable: true}) })
+		return
+	}
 	n.c.tell("%s START %s %s from=%s epoch=%d", n.name.Base(), a.App, a.StartType, a.From.Base(), a.Epoch)
 	n.sawApp(SeenStart, a)
 	slow := n.slowStart + n.slowStarts[a.App]
@@ -524,6 +530,9 @@ func (n *testNode) stopRun(id machine.InstanceID, d time.Duration, normal bool) 
 	r := n.runs[id]
 	if r == nil || r.gone {
 		return
+	}
+	if r.start.Idle {
+		d = 0
 	}
 	m := n.m
 	due := n.c.now.Add(d)

@@ -26,19 +26,21 @@ func bootGroup(t *testing.T, change func(c *cluster, follower *machine.AppConfig
 	for _, n := range g.nodes {
 		n.slowStarts, n.slowStops = map[policy.App]time.Duration{"vip": time.Second}, map[policy.App]time.Duration{"myapp": time.Second}
 	}
-	g.see = func(s Seen) {
-		switch s.What {
-		case SeenStarted:
-			g.steps = append(g.steps, fmt.Sprintf("+%s@%s", s.App, s.Node.Base()))
-		case SeenGone:
-			g.steps = append(g.steps, fmt.Sprintf("-%s@%s", s.App, s.Node.Base()))
-		}
-	}
+	g.see = g.noteStep
 	if change != nil {
 		change(g.cluster, &g.apps[0])
 	}
 	g.bootAll()
 	return g
+}
+
+func (g *groupCluster) noteStep(s Seen) {
+	switch s.What {
+	case SeenStarted:
+		g.steps = append(g.steps, fmt.Sprintf("+%s@%s", s.App, s.Node.Base()))
+	case SeenGone:
+		g.steps = append(g.steps, fmt.Sprintf("-%s@%s", s.App, s.Node.Base()))
+	}
 }
 
 func (g *groupCluster) wantSteps(want string) {

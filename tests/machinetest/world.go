@@ -161,6 +161,9 @@ func (c *cluster) saw(s Seen) {
 
 // sawApp reports what happened to an instance.
 func (n *testNode) sawApp(what SeenKind, s machine.StartApp) {
+	if s.Idle {
+		return
+	}
 	n.c.saw(Seen{What: what, Node: n.name, App: s.App, StartType: s.StartType, From: s.From})
 }
 

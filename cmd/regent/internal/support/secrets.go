@@ -40,7 +40,7 @@ var publicSettings = []string{
 	"Config.Rules", "Config.Hosts", "Config.Watchdog", "Config.Servers", "Config.Arbiter", "Sync.Mandatory", "Sync.Optional",
 	"Address.Client", "Address.Cluster", "NATS.Creds", "NATS.NKey", "NATS.CA", "NATS.Cert", "NATS.Key", "NATS.Domain", "NATS.InboxPrefix", "Foreign.File", "Foreign.Cluster",
 	"Spec.App", "Spec.Groups", "Spec.Takeover", "Spec.OnCrashLoop", "Spec.Rules", "Spec.Together", "Phase.Name", "Phase.Of", "Failback.Window",
-	"App.Name", "App.Unit", "App.Compose", "App.VolumeDir", "App.Data", "App.Disposable", "App.Dir", "App.User", "App.Group", "App.Type", "App.Included", "App.With", "App.After", "App.Takeover", "App.OnCrashLoop",
+	"App.Name", "App.Unit", "App.Compose", "App.VolumeDir", "App.Data", "App.Disposable", "App.Dir", "App.User", "App.Group", "App.Type", "App.Included", "App.With", "App.Beside", "App.After", "App.Takeover", "App.OnCrashLoop",
 	"FloatingIP.Interface", "Mount.Device", "Mount.Path", "Mount.Type", "Check.TCP", "Check.CAFile", "Stop.Signal", "Schedule.Cron", "Schedule.Zone",
 }
 

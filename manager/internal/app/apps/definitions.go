@@ -60,6 +60,7 @@ func (d Definitions) Configs() (all []machine.AppConfig) {
 			Denied:  listed && !permitted, StartLimit: a.Checks.StartLimit(),
 			After: a.After, HasAddresses: len(a.FloatingIPs) > 0, HasData: len(w.VisibleData()) > 0,
 		}
+		c.Needs = machine.Needs{Group: d.Config.Together(a.Name), Members: d.Config.Needs(a.Name)}
 		c.OnCrashLoop, c.CrashLoopGiven = a.OnCrashLoop, a.CrashLoopGiven
 		c.CleanupBlocks = a.Cleanup.Blocks || len(a.Mounts) > 0 // a disk that is still mounted always blocks
 		if a.Checks.Eligible.IsSet() {

@@ -110,6 +110,7 @@ type Runners struct {
 	runners map[policy.App]run.Runner
 	units   map[string]keeper // see keepUnits
 
+	idlers        map[policy.App]run.Runner
 	cleanups      map[policy.App]run.Cleanup
 	cleanupErrors map[policy.App]error // cleanups that failed before this node process started
 
@@ -124,6 +125,7 @@ type Runners struct {
 func New(self node.Name, host workload.Host, dirs *Dirs, defs Definitions) *Runners {
 	host.Pool = osproc.NewPool(0, host.Guard.Groups.Path(), host.Guard.Warden.NewCgroup)
 	a := &Runners{Host: host, Self: self, Dirs: dirs, defs: defs}
+	a.idlers = map[policy.App]run.Runner{}
 	a.runners, a.cleanups = map[policy.App]run.Runner{}, map[policy.App]run.Cleanup{}
 	floatingip.RemoveLeftovers()
 	a.makeRunners()
@@ -152,7 +154,7 @@ func (a *Runners) describe() ([]machine.AppConfig, agent.Definitions) {
 			configs[i].CleanupError, configs[i].CleanupFault = err.Error(), fault.Of(err)
 		}
 	}
-	return configs, agent.Definitions{Config: a.defs.Config, Runners: a.runners, Cleanups: a.cleanups}
+	return configs, agent.Definitions{Config: a.defs.Config, Runners: a.runners, Idlers: a.idlers, Cleanups: a.cleanups}
 }
 
 // makeRunners replaces the maps of runners and cleanups, because the agent may still read the old maps. The entries
@@ -161,11 +163,13 @@ func (a *Runners) makeRunners() {
 	a.keepUnits()
 	host := a.Host
 	host.Files, host.OtherFiles = a.Dirs.files, a.Dirs.otherFiles
+	a.idlers = maps.Clone(a.idlers)
 	a.runners, a.cleanups, a.cleanupErrors = maps.Clone(a.runners), maps.Clone(a.cleanups), map[policy.App]error{}
 	for _, app := range a.defs.All() {
 		if w := workload.Of(a.definition(a.defs.Config, app)); w.Defined() {
 			b := w.Build(host, a.cleanups[app.Name])
 			a.runners[app.Name], a.cleanups[app.Name], a.cleanupErrors[app.Name] = b.Runner, b.Cleanup, b.CleanupError
+			a.idlers[app.Name] = b.Idle
 		}
 	}
 }

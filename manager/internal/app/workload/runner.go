@@ -50,6 +50,7 @@ func (h Host) excerptsOf(d Definition) osproc.Excerpts {
 // Built is what the agent needs to run an app.
 type Built struct {
 	Runner       run.Runner
+	Idle         run.Runner  // see idleRunner
 	Cleanup      run.Cleanup // may be nil
 	CleanupError error       // of a cleanup that failed before this node process started
 }
@@ -58,7 +59,7 @@ type Built struct {
 func (w Workload) Build(h Host, earlier run.Cleanup) Built {
 	h.Log = h.Log.With("app", string(w.def.Name))
 	s := &site{Host: h, def: w.def, resources: w.resources}
-	b := Built{Runner: w.body.runner(s)}
+	b := Built{Runner: w.body.runner(s), Idle: w.idleRunner(h)}
 	b.Cleanup, b.CleanupError = s.buildCleanup(earlier)
 	s.cleanup = b.Cleanup
 	return b
@@ -75,7 +76,7 @@ type site struct {
 }
 
 // Arrange takes the resources in their order, until one fails. The result releases them in reverse.
-func (s *site) Arrange(i *run.Instance, start run.Start) (_ func() error, err error) {
+func (s *site) Arrange(i *run.Instance, start run.Start) (func() error, error) {
 	switch bodyOf(s.def).(type) {
 	case none:
 		i.AllowFreeze(nil)
@@ -83,6 +84,10 @@ func (s *site) Arrange(i *run.Instance, start run.Start) (_ func() error, err er
 	case inGo:
 		pause.Of(i.Ending()).Attach(pause.Refusal{Why: errors.New("it is written in Go")})
 	}
+	return s.takeResources(i, start)
+}
+
+func (s *site) takeResources(i *run.Instance, start run.Start) (_ func() error, err error) {
 	if s.cleanup == nil {
 		i.AllowCleanup() // all releases wait for this, and the node allows no cleanup that it does not know
 	}

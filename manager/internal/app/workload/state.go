@@ -97,7 +97,7 @@ func (d Definition) newStateSearch(t Traces, outline systemdunit.Outline) *state
 // mates returns the app and the rest of its group. A job may use the data of the app that it follows.
 func (d Definition) mates() []config.App {
 	all := []config.App{d.App}
-	for _, name := range slices.Concat(d.Config.Together(d.Name), d.With) {
+	for _, name := range slices.Concat(d.Config.Together(d.Name), d.With, d.Beside) {
 		if app, ok := d.Config.App(name); ok && name != d.Name {
 			all = append(all, *app)
 		}

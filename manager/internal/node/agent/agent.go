@@ -59,6 +59,7 @@ type Dependencies struct {
 	Store    Store
 	Journal  *Journal
 	Runners  map[policy.App]run.Runner  // an app without a runner can't run on this node
+	Idlers   map[policy.App]run.Runner  // for machine.StartApp.Idle
 	Cleanups map[policy.App]run.Cleanup // only for apps that have a cleanup
 
 	Publish  func(machine.Heartbeat, ...node.Name) error // without names: to all nodes
@@ -171,6 +172,7 @@ func (a *Agent) Config() *config.Config { return a.config.Load() }
 type Definitions struct {
 	Config   *config.Config
 	Runners  map[policy.App]run.Runner
+	Idlers   map[policy.App]run.Runner
 	Cleanups map[policy.App]run.Cleanup
 }
 

@@ -161,6 +161,7 @@ func (l *loop) step(ctx context.Context) {
 		switch in := in.(type) {
 		case reload:
 			l.files, l.Runners, l.Cleanups = in.Config, in.Runners, in.Cleanups
+			l.Idlers = in.Idlers
 			l.renewInstances()
 		case statusRequest:
 			l.answers[in.answer] = nil
@@ -352,6 +353,9 @@ func (l *loop) prepareStart(ctx context.Context, app policy.App) {
 
 func (l *loop) startApp(a machine.StartApp) {
 	runner, ok := l.Runners[a.App]
+	if a.Idle {
+		runner, ok = l.Idlers[a.App]
+	}
 	if !ok {
 		l.Post(machine.StartFailed{Run: a.Run, Reason: "the app has no command, and no Go program has registered it"})
 		return
@@ -389,15 +393,18 @@ func (l *loop) startApp(a machine.StartApp) {
 		i = runner.Start(s)
 	}
 	l.instances[a.Run], l.started[a.App] = i, started{a.Run, body}
+	if a.Idle {
+		delete(l.started, a.App) // a reload has nothing to renew
+	}
 	l.active.Store(a.App, func() bool {
-		return i.Ready() && (a.Session == "" || l.hasLease())
+		return !a.Idle && i.Ready() && (a.Session == "" || l.hasLease())
 	})
-	if a.HoldCleanup || body == nil && a.Session != "" && l.hasJobs(a.App) {
+	if a.HoldCleanup || body == nil && !a.Idle && a.Session != "" && l.hasJobs(a.App) {
 		i.HoldCleanup()
 	}
 	l.workers.Go(func() { l.reportStuck(a, i) })
 	l.workers.Go(func() { l.reportReplaced(a.App, i) })
-	if l.Cleanups[a.App] != nil || body != nil { // a reload may give a job a cleanup
+	if l.Cleanups[a.App] != nil && !a.Idle || body != nil { // a reload may give a job a cleanup
 		l.workers.Go(func() {
 			<-i.Gone()
 			l.Post(machine.CleanupBegun{Run: a.Run})

@@ -1,0 +1,45 @@
+package workload
+
+import (
+	"context"
+	"slices"
+
+	"github.com/regent/regent/manager/internal/app/pause"
+	"github.com/regent/regent/manager/internal/app/run"
+	"github.com/regent/regent/manager/internal/storage"
+)
+
+// idleRunner starts the instance that stands for a member of a group while that member is out. It runs nothing, and holds
+// no address and no disk. It only stamps the data, so that the standbys go on copying the whole group.
+func (w Workload) idleRunner(h Host) run.Runner {
+	d := w.def
+	return run.Go{
+		New: func() run.Application {
+			return run.Func(func(ctx context.Context, _ run.Start) error { <-ctx.Done(); return nil })
+		},
+		Owner: h.Owner, Cleanup: idleSite{&site{Host: h, def: d, resources: append(copyBarsOf(d), idleData{data{d}})}},
+		StopTimeout: d.Stop.Timeout, Grace: d.Config.KillGrace(d.Name, h.Guard.Lease),
+		Abort: func(reason error) { h.Abort(d.Name, reason) },
+	}
+}
+
+type idleSite struct{ *site }
+
+// Arrange lets the rest of the group be frozen and paused.
+func (s idleSite) Arrange(i *run.Instance, start run.Start) (func() error, error) {
+	i.AllowFreeze(nil)
+	pause.Of(i.Ending()).Attach(pause.NoProcesses{})
+	return s.takeResources(i, start)
+}
+
+type idleData struct{ data }
+
+// Take stamps all directories or none, because the record would forget the others. A disk may not be mounted now.
+func (d idleData) Take(h Host, i *run.Instance, s run.Start) (func() error, error) {
+	dirs := d.stamped()
+	needsMount := func(dir storage.Dir) bool { return dir.Mount || dir.Late }
+	if h.Stamps == nil || len(dirs) == 0 || slices.ContainsFunc(dirs, needsMount) {
+		return nil, nil
+	}
+	return h.Stamps.Take(i, s, dirs)
+}

@@ -1,0 +1,145 @@
+package machine
+
+import (
+	"slices"
+
+	"github.com/regent/regent/policy"
+)
+
+// What does "regent stop" do to one member of a group? It writes a *halt*: an order under the key halt.APP. The group stays
+// started, and its owner follows the halt (apart.go). The owner writes a halt itself when a member has ended for good.
+// A start of a member ends its halt, and those of the members that it needs.
+
+// haltOf returns the halt of a member, or nil.
+func (m *facts) haltOf(a *app) *policy.Order {
+	if o := orderAbout(m, policy.KeyHalt, a.App); o.Is(policy.OrderHalt) {
+		return o
+	}
+	return nil
+}
+
+func haltKey(a *app) policy.Key { return policy.Key{Kind: policy.KeyHalt, Name: string(a.App)} }
+
+// commandHalt queues the stop of one member.
+func (m *Machine) commandHalt(a *app, c *call) *Refusal {
+	if !m.isApart(a) {
+		return refuse(RefuseOlder, "%s can't stop alone now, because its group or the nodes have just changed. Repeat the command", a.App)
+	}
+	c.app, c.list = a, &m.orderCalls
+	c.order = policy.Order{Verb: policy.OrderHalt, Name: string(a.App), By: c.By, Reason: c.Reason, Node: m.cfg.Self, ID: policy.Nonce(m.cfg.NewID())}
+	c.unwritten = []*orderRecord{m.orderRecord(haltKey(a))}
+	m.markDirty()
+	return nil
+}
+
+// haltsToEnd returns the records that a start of the app must write before those of its group.
+func (m *Machine) haltsToEnd(a *app) (records []*orderRecord) {
+	for _, b := range m.withNeeded(a) {
+		// A halt that was just given may still be on its way to this node.
+		if m.haltOf(b) != nil || m.setbackOf(b).Why != "" || b == a && m.isApart(a) && m.head(a).rec != nil {
+			records = append(records, m.orderRecord(haltKey(b)))
+		}
+	}
+	return records
+}
+
+// orderHere gives an order in the name of this node. It holds here at once, and decideOrders writes it.
+func (m *Machine) orderHere(a *app, o policy.Order) {
+	o.Name, o.At, o.Node, o.ID = string(a.App), m.cfg.Wall(), m.cfg.Self, policy.Nonce(m.cfg.NewID())
+	o.Serial = m.nextSerial(a, policy.KeyHalt)
+	m.orderRecord(o.Key()).last = &o
+	m.touch(a)
+	m.markChanged()
+}
+
+func (m *Machine) haltAfterEnd(a *app, e runEnd) {
+	end := policy.EndedWell
+	if !e.normal() {
+		end = policy.EndedBadly
+	}
+	m.orderHere(a, policy.Order{Verb: policy.OrderHalt, End: end, Reason: e.text()})
+}
+
+// forgetEnd lets a member start again that has ended by itself. An operator's halt stays.
+func (m *Machine) forgetEnd(a *app) {
+	if o := m.haltOf(a); o != nil && o.End != "" {
+		m.orderHere(a, policy.Order{Verb: policy.OrderUnhalt})
+	}
+	a.setback = setback{}
+}
+
+// learnHalt notes an operator's stop or start of one member. Each ends the member's pauses here.
+func (m *Machine) learnHalt(a *app, o *policy.Order) {
+	if o.End != "" {
+		return
+	}
+	a.setback = setback{}
+	a.crashes.Commanded()
+	if a.claim != nil {
+		a.claim.restart = 0
+	}
+}
+
+// leaveHalt turns the halt of an app that is in no group any longer into a stop.
+func (m *Machine) leaveHalt(a *app) {
+	halt := m.haltOf(a)
+	if halt == nil || m.group(a) != nil || !m.spec.inForce() || !m.spec.settled() {
+		return
+	}
+	if halt.End == "" && !m.isOrderedToStop(a) {
+		stop := *halt
+		stop.Verb, stop.Serial = policy.OrderStop, m.nextSerial(a, policy.KeyRun)
+		m.orderRecord(stop.Key()).last = &stop
+	}
+	m.orderHere(a, policy.Order{Verb: policy.OrderUnhalt})
+}
+
+// isIdleOrGone reports whether no process of a member is left.
+func (m *facts) isIdleOrGone(a *app) bool {
+	switch {
+	case a.run != nil:
+		return a.run.idle
+	case a.rec == nil || !m.live(a.rec.Owner) || m.owns(a):
+		return true
+	}
+	owner := m.reportOf(a, a.rec.Owner.Node)
+	return owner.phase != "" && (owner.Idle || owner.Run == 0)
+}
+
+// haltResult reports whether a member and those that need it have stopped.
+func (m *facts) haltResult(a *app) bool {
+	return m.isIdleOrGone(a) && !slices.ContainsFunc(m.dependants(a), func(b *app) bool { return !m.isIdleOrGone(b) })
+}
+
+// membersResult continues the result of a start whose group runs. It waits for the members that were out.
+func (m *facts) membersResult(c *call) (bool, *Refusal) {
+	group := m.group(c.app)
+	for _, b := range group {
+		if o := m.haltOf(b); o != nil && o.End == policy.EndedBadly && o.Serial > c.order.Serial {
+			return true, &Refusal{RefuseFailed, b.blame(o.Reason)}
+		}
+	}
+	for _, b := range group {
+		if !c.concerns(b) {
+			continue
+		}
+		if why := m.setbackOf(b).Why; why != "" {
+			return true, &Refusal{RefuseFailed, b.blame(why)}
+		}
+		if m.outCause(b) == nil && len(m.readyOn(b)) == 0 && m.isApart(b) {
+			return false, nil
+		}
+	}
+	return true, nil
+}
+
+// concerns reports whether a start brings a member back: the one that it names, or one that needs it, or that it needs.
+func (c *call) concerns(b *app) bool {
+	named := c.named
+	return named != nil && (b == named || named.needsMember(b) || b.needsMember(named))
+}
+
+// isStoppedInGroup reports whether an operator has stopped the app, or a member that it needs.
+func (m *facts) isStoppedInGroup(a *app) bool {
+	return slices.ContainsFunc(m.withNeeded(a), func(b *app) bool { return m.haltOf(b) != nil && m.haltOf(b).End == "" })
+}

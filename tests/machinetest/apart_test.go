@@ -1,0 +1,254 @@
+package machinetest
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/explain"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
+)
+
+// bootEstate runs a group in which git needs db. The proxy needs nothing, and takes longest to start.
+func bootEstate(t *testing.T, changes ...func(git *machine.AppConfig)) *groupCluster {
+	group := []policy.App{"db", "git", "proxy"}
+	var apps []machine.AppConfig
+	for _, name := range group {
+		a := startedAtBoot(distributedApp(specOf(name, "n1", "n2", "n3")))
+		a.Spec.Together, a.Spec.OnCrashLoop, a.Needs.Group = group, policy.CrashNextNode, group
+		a.Restart = policy.Restart{Max: 1, Within: time.Minute}
+		apps = append(apps, a)
+	}
+	apps[1].Needs.Members = []policy.App{"db"}
+	for _, change := range changes {
+		change(&apps[1])
+	}
+	g := &groupCluster{cluster: clusterWith(t, apps...)}
+	for _, n := range g.nodes {
+		n.slowStarts = map[policy.App]time.Duration{"db": time.Second, "git": time.Second, "proxy": 2500 * time.Millisecond}
+		n.slowStops = map[policy.App]time.Duration{"db": time.Second, "git": time.Second, "proxy": 2500 * time.Millisecond}
+	}
+	g.see = g.noteStep
+	g.bootAll()
+	g.wantSteps(estateOn("n1"))
+	return g
+}
+
+func estateOn(n string) string { return fmt.Sprintf("+db@%s +git@%[1]s +proxy@%[1]s", n) }
+
+func stopMember(app policy.App) machine.Command {
+	cmd := everywhere(machine.VerbStop, app)
+	cmd.Member = true
+	return cmd
+}
+
+// wantStates asks a standby, and also compares the troubles that fail the check.
+func (g *groupCluster) wantStates(states string, troubles ...trouble.Kind) {
+	g.t.Helper()
+	d := new(g.document("n3"))
+	var got []string
+	for _, a := range d.Apps {
+		got = append(got, string(a.State))
+	}
+	var kinds []trouble.Kind
+	found := explain.Troubles(d).At(trouble.Down, trouble.Degraded)
+	for _, t := range found {
+		kinds = append(kinds, t.Kind)
+	}
+	if strings.Join(got, " ") != states || !slices.Equal(slices.Compact(kinds), troubles) {
+		g.failWithTrace(fmt.Sprintf("the states are %q, want %q; the troubles are %v %q", got, states, kinds, found.Sentences()))
+	}
+}
+
+func TestAStopReachesOnlyThoseThatNeedTheApp(t *testing.T) {
+	g := bootEstate(t)
+	g.order("n2", stopMember("git"), "ok")
+	g.wantSteps("-git@n1")
+	g.wantStates("running stopped running")
+	g.order("n3", everywhere(machine.VerbStart, "git"), "ok")
+	g.wantSteps("+git@n1")
+
+	g.order("n2", stopMember("db"), "ok")
+	g.wantSteps("-git@n1 -db@n1")
+	g.wantStates("stopped stopped running")
+	g.order("n3", everywhere(machine.VerbStart, "db"), "ok")
+	g.wantSteps("+db@n1 +git@n1")
+	g.wantStates("running running running")
+}
+
+func TestAMembersOwnStopOutlastsThatOfWhatItNeeds(t *testing.T) {
+	g := bootEstate(t)
+	g.order("n2", stopMember("git"), "ok")
+	g.order("n2", stopMember("db"), "ok")
+	g.order("n2", everywhere(machine.VerbStart, "db"), "ok")
+	g.wantSteps("-git@n1 -db@n1 +db@n1")
+	g.order("n2", stopMember("db"), "ok")
+	g.order("n2", everywhere(machine.VerbStart, "git"), "ok")
+	g.wantSteps("-db@n1 +db@n1 +git@n1")
+}
+
+func TestAStoppedMemberStaysStoppedWhereverItsGroupGoes(t *testing.T) {
+	for _, stopped := range []policy.App{"git", "db"} {
+		g := bootEstate(t)
+		g.order("n2", stopMember(stopped), "ok")
+		g.run(5 * time.Second)
+		g.steps = nil
+		arrives, leaves := "+db@%s +proxy@%[1]s", "-db@%s -proxy@%[1]s"
+		if stopped == "db" {
+			arrives, leaves = "+proxy@%s", "-proxy@%s"
+		}
+		g.order("n2", machine.Command{Verb: machine.VerbTakeover, App: "proxy"}, "ok")
+		g.wantSteps(fmt.Sprintf(leaves, "n1") + " " + fmt.Sprintf(arrives, "n2"))
+
+		g.node("n2").kill()
+		g.run(20 * time.Second)
+		g.steps = slices.DeleteFunc(g.steps, func(s string) bool { return s[0] == '-' })
+		g.wantSteps(fmt.Sprintf(arrives, "n1"))
+		g.order("n3", everywhere(machine.VerbStart, "git"), "ok")
+		g.wantTraced("n1 START git")
+	}
+}
+
+func TestARestartReachesOnlyThoseThatNeedTheApp(t *testing.T) {
+	g := bootEstate(t)
+	g.order("n1", machine.Command{Verb: machine.VerbRestart, App: "git"}, "ok")
+	g.wantSteps("-git@n1 +git@n1")
+	g.order("n1", machine.Command{Verb: machine.VerbRestart, App: "db"}, "ok")
+	g.wantSteps("-git@n1 -db@n1 +db@n1 +git@n1")
+	g.node("n1").crash("db", false)
+	g.wantSteps("-db@n1 -git@n1 +db@n1 +git@n1")
+}
+
+func TestAMoveTakesAsLongAsTheLongestChainOfNeeds(t *testing.T) {
+	g := bootEstate(t)
+	began, ended := g.now, g.now
+	g.see = func(s Seen) { ended = g.now }
+	g.node("n2").call(machine.Command{Verb: machine.VerbTakeover, App: "git"})
+	g.run(15 * time.Second)
+	if took := ended.Sub(began); took < 5*time.Second || took > 5500*time.Millisecond {
+		g.failWithTrace(fmt.Sprintf("the move took %v. The proxy alone takes 5 s, and all members 9 s", took))
+	}
+}
+
+func TestAMemberThatEndsForGoodStopsOnlyThoseThatNeedIt(t *testing.T) {
+	g := bootEstate(t)
+	g.node("n1").crash("db", true)
+	g.wantSteps("-db@n1 -git@n1")
+	g.wantStates("stopped blocked running", trouble.AppDown)
+	g.order("n2", machine.Command{Verb: machine.VerbTakeover, App: "proxy"}, "ok")
+	g.wantSteps("-proxy@n1 +proxy@n2")
+	g.order("n3", everywhere(machine.VerbStart, "db"), "ok")
+	g.wantSteps("+db@n2 +git@n2")
+
+	g = bootEstate(t, func(git *machine.AppConfig) { git.Spec.OnCrashLoop = policy.CrashStop })
+	g.node("n1").crash("git", false)
+	g.wantSteps("-git@n1 +git@n1")
+	g.node("n1").crash("git", false)
+	g.run(time.Minute)
+	g.wantSteps("-git@n1")
+	g.wantStates("running stopped running", trouble.AppDown)
+}
+
+func TestACrashLoopTriesEachMachineOnce(t *testing.T) {
+	g := bootEstate(t)
+	for _, n := range g.nodes {
+		n.failing = []policy.App{"git"}
+	}
+	g.node("n1").crash("git", false)
+	g.run(10 * time.Minute)
+	var proxy []string
+	for _, step := range g.steps {
+		if strings.HasPrefix(step, "+proxy") {
+			proxy = append(proxy, step)
+		}
+	}
+	d := new(g.document("n1"))
+	if len(proxy) > 2 || d.FindApp("proxy").State != status.AppRunning || d.FindApp("proxy").Node != "n3@h" {
+		g.failWithTrace(fmt.Sprintf("the proxy has started as %v, and is %s", proxy, d.FindApp("proxy").State))
+	}
+	if explain.Troubles(d).Worst() != trouble.Down {
+		t.Errorf("the troubles are %q", explain.Troubles(d).Sentences())
+	}
+
+	g.steps = nil
+	g.node("n3").failing = nil
+	g.run(3 * time.Minute)
+	if len(g.steps) == 0 || g.steps[0] != "+git@n3" {
+		g.failWithTrace(fmt.Sprintf("after the repair, the steps are %v", g.steps))
+	}
+}
+
+func TestAStartOfAMemberThatFailsEverywhereSaysWhy(t *testing.T) {
+	g := bootEstate(t)
+	g.order("n2", stopMember("git"), "ok")
+	for _, n := range g.nodes {
+		n.failing = []policy.App{"git"}
+	}
+	var answer string
+	g.see = func(s Seen) {
+		if s.What == SeenReply {
+			answer = errText(s.Err)
+		}
+	}
+	g.node("n2").call(everywhere(machine.VerbStart, "git"))
+	g.run(time.Minute)
+	if !strings.Contains(answer, "git: boom") {
+		g.failWithTrace("the answer is: " + answer)
+	}
+}
+
+func TestAJobNeedsOnlyWhatItNames(t *testing.T) {
+	g := bootEstate(t)
+	group := []policy.App{"db", "git", "proxy", "vacuum"}
+	job := distributedApp(specOf("vacuum", "n1", "n2", "n3"))
+	job.Spec.Schedule = policy.Schedule{Cron: "@daily", Timeout: policy.Duration(30 * time.Second)}
+	job.Needs.Members = []policy.App{"db"}
+	apps := append(g.apps, job)
+	for i := range apps {
+		apps[i].Spec.Together, apps[i].Needs.Group = group, group
+	}
+	g = &groupCluster{cluster: clusterWith(t, apps...)}
+	g.bootAll()
+	g.see = g.noteStep
+	g.order("n2", stopMember("git"), "ok")
+	g.wantSteps("-git@n1")
+	g.order("n2", stopMember("db"), "ok")
+	g.wantSteps("-vacuum@n1 -db@n1")
+	g.wantStates("stopped stopped running stopped")
+	g.order("n2", everywhere(machine.VerbStart, "db"), "ok")
+	g.wantSteps("+db@n1 +vacuum@n1")
+}
+
+func TestAMemberStopsAloneOnlyIfAllNodesKnowHow(t *testing.T) {
+	g := bootEstate(t)
+	g.asVersion("n3@h", "0.6.0", true)
+	g.node("n3").kill()
+	g.node("n3").boot()
+	g.run(10 * time.Second)
+	if new(g.document("n1")).FindApp("git").Apart {
+		t.Error("the status offers the stop of one member")
+	}
+	g.order("n1", stopMember("git"), "can't stop alone")
+	g.wantSteps("")
+}
+
+func TestAStoppedMemberStaysStoppedWithoutItsGroup(t *testing.T) {
+	g := bootEstate(t)
+	g.order("n2", stopMember("git"), "ok")
+	g.order("n2", everywhere(machine.VerbStop, "db"), "ok")
+	g.order("n2", everywhere(machine.VerbStart, "db"), "ok")
+	g.wantSteps("-git@n1 -db@n1 -proxy@n1 +db@n1 +proxy@n1")
+	g.order("n2", everywhere(machine.VerbStop, "db"), "ok")
+	g.applyAt("n2", specOf("db", "n1", "n2", "n3"), specOf("git", "n1", "n2", "n3"), specOf("proxy", "n1", "n2", "n3"))
+	g.run(5 * time.Second)
+	g.steps = nil
+	g.order("n2", everywhere(machine.VerbStart, "db"), "ok")
+	g.wantSteps("+db@n1")
+	g.order("n2", everywhere(machine.VerbStart, "git"), "ok")
+	g.wantSteps("+git@n1")
+}

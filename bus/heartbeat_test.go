@@ -49,7 +49,7 @@ func fullBeat() machine.Heartbeat {
 				Outside: &standby.Outside{Epoch: 7, Ports: []standby.Port{{Address: "10.0.0.9:80", Error: "no answer"}}}, Rehearses: true,
 				Fingerprints: &standby.Fingerprints{{Name: "program", Sum: "5f0c1d527a3e4b86"}},
 			}},
-			{App: "second", Started: true, Returned: true, Stalled: true, Differs: true, PassedOver: true, Failback: status.Failback{Node: "node1@lxw", At: 1767366245123, Setting: "window"}},
+			{App: "second", Started: true, Returned: true, Stalled: true, PassedOver: true, Differs: true, Idle: true, Setback: machine.Setback{Why: "boom", Until: 1767366245123}, Failback: status.Failback{Node: "node1@lxw", At: 1767366245123, Setting: "window"}},
 			{App: "shut", Unable: status.StandingDenied, Epoch: 1<<52 - 1},
 			{App: "slow", Unready: true, Reach: policy.Reach{Answered: 2, Quiet: 1, Lost: 1, Down: 1, RouterAnswers: 1, RouterSilent: 1}, Condition: policy.Condition{StatusText: "loading", Healthy: true, Check: "not ready"}},
 		},

@@ -71,6 +71,7 @@ With --on, the command acts on one node only, and on a whole group, like applica
 	}
 	f.addReasonFlag(cmd)
 	f.addOnOrAll(cmd, "stop")
+	cmd.Flags().BoolVar(&f.Group, "group", false, "stop all members of the app's group")
 	markFlagsExclusive(cmd, "on", "reason")
 	return f.gives(service.VerbStop, cmd)
 }

@@ -172,7 +172,7 @@ apps:
   web: {unit: nginx.service, mount: {device: LABEL=www, path: /srv/www, type: xfs, options: nodev, disposable: true}, floating_ip: [10.0.0.9/24, {address: "fd00::9", interface: eth0}], ready: {tcp: "localhost:80"}, health: {http: "http://[::1]:80/up?x"}}
   secure: {compose: /srv/compose.yaml, volume_dir: /srv/d/v, mount: {device: LABEL=d, path: /srv/d}, data: [/srv/files, db], max_lag: 1h, disposable: cache, cleanup: {command: [x], on_failure: block}, eligible: {tcp: ":22", retries: 1}, ready: {http: "https://localhost", ca_file: /etc/ca.pem}, health: {http: "https://localhost", skip_verify: true}}
   part: {start_phases: [{go: 1}]}
-  local: {command: [x], with: [], after: [other]}
+  local: {command: [x], with: [], beside: [], after: [other]}
 application_env:
   kernel: {logger_level: info}
   myapp: {key: value, list: [1, 2]}

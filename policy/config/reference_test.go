@@ -119,7 +119,7 @@ const (
 // afterChange says what restarts for a user of "regent apply". That command does the steps that restart nothing.
 func afterChange(prefix, name string) string {
 	switch s := stepFor(prefix, name); {
-	case s == byAppRestart, prefix != "" && name == "with": // package rollout stops and starts the group
+	case s == byAppRestart, prefix != "" && (name == "with" || name == "beside"): // package rollout stops and starts the group
 		return "app"
 	case prefix+name == "defaults":
 		return "as in an app"
@@ -181,7 +181,7 @@ func TestReloadDoesWhatTheReferenceSays(t *testing.T) {
 		"limits": "{files: 99}", "nats": "false", "args": "1", "type": "transient, on_crash_loop: next_node", "ready": "notify", "start_timeout": "9s",
 		"health": "notify", "eligible": "{exec: [x]}", "stop": "{signal: INT}", "cleanup": "[new]", "restart": "{max: 9}", "after": "[db]",
 		"logs": "{files: 2}", "included_applications": "[part]", "takeover": "never", "failback": "{delay: 1s}", "on_crash_loop": "stop",
-		"start_type": "otp", "start_phases": "[go]", "with": "[db]", "schedule": "'@daily'",
+		"start_type": "otp", "start_phases": "[go]", "with": "[db]", "beside": "[db]", "schedule": "'@daily'",
 		"data": "/srv/new", "max_lag": "1h", "disposable": "cache", "volume_dir": "/d/v", "nodes": "[n2@b]", "failover_timeout": "9s", "freeze": "0s",
 		"announce": "[point]", "copy_every": "1h", "copy_pause": "0s", "copy_bandwidth": "1MB/s", "copy_except": "cache/", "database_copies": "use",
 	}

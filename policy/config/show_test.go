@@ -20,6 +20,7 @@ var appKinds = []string{
 	"nodes: each, command: [x]",
 	"nodes: all",
 	"nodes: all, command: [x]",
+	"nodes: all, command: [x], beside: [db]",
 	"nodes: all, command: [x], with: [db], cleanup: [x], announce: [x], floating_ip: {address: 10.0.0.8/24}",
 	"nodes: all, command: [x], health: {http: 'https://localhost'}, ready: {http: 'https://localhost'}, eligible: {http: 'https://localhost'}",
 	"nodes: all, command: [x], data: /srv/web, copy_every: 10s",

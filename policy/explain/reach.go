@@ -34,7 +34,7 @@ func OthersText(d *status.Document, action Action) string {
 	}
 	members, jobs, effect := a.Group(), followersOf(d, a), "moves"
 	switch actsThere := action.On == "" || action.On == a.Node; {
-	case action.Verb == "stop" && action.On == "":
+	case action.Verb == "stop" && action.On == "" && !action.Group:
 		members, jobs, effect = reachOf(d, a), jobsInReach(d, a), "stops"
 	case action.Verb == "stop" && actsThere:
 		effect = "stops"

@@ -36,7 +36,7 @@ type app struct {
 	lent  *loan // set while this node leads a rehearsal
 
 	claim        *claim // the right to run the app; nil: none
-	wasIdle      bool   // its last instance here was idle
+	wasIdle      bool   // no start has been completed here since an idle instance
 	hasClaimed   bool   // this process has owned the app
 	firstAttempt bool   // this node makes the first start after a start command, and has not completed it
 	run          *run   // the processes; nil: none

@@ -179,7 +179,7 @@ func (m *Machine) start(a *app, c *claim, phases []policy.Phase, idle bool) {
 	a.run = &run{id: m.runSeq, began: m.now, beganWall: m.cfg.Wall(), nonce: c.nonce, epoch: c.epoch, claimed: c.epoch, session: c.session}
 	a.run.idle = idle
 	a.run.slow = a.wasIdle && !idle // the record says "running" already, so only heartbeats can tell of this start
-	a.wasIdle = idle
+	a.wasIdle = a.wasIdle || idle
 	if a.run.job.schedule = a.schedule(); a.schedule().IsSet() {
 		a.run.job.awaits = m.whyRunsWait(a)
 	}
@@ -303,6 +303,7 @@ func (in Started) apply(m *Machine) {
 	if a.run.idle {
 		return
 	}
+	a.wasIdle = false
 	a.crashes.Started()
 	if a.StartLimit > 0 {
 		a.crashes.Exclude(m.now.Sub(a.run.began)) // otherwise slow starts would hide a crash loop

@@ -13,6 +13,7 @@ import (
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/tests/kit/scope"
 )
 
 // estate is a cluster with myapp and vip, whose files split or join the two.
@@ -167,7 +168,7 @@ func keepsPromise(p rollout.Place, starts []node.Name) bool {
 func TestThePlanOfApplyIsWhatThenHappens(t *testing.T) {
 	t.Parallel()
 	seeds := uint64(400)
-	if testing.Short() {
+	if scope.Short(t) {
 		seeds = 60
 	}
 	var all, named, moving int

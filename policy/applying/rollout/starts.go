@@ -60,19 +60,23 @@ func (p *planner) start(app policy.App) (obstacle string) {
 		return known
 	}
 	p.obstacles[head] = ""
-	if !slices.ContainsFunc(group, p.needsStart) {
+	starting := slices.DeleteFunc(slices.Clone(group), p.staysOut)
+	if len(starting) == 0 {
+		starting = group
+	}
+	if !slices.ContainsFunc(starting, p.needsStart) {
 		if p.doc.Lacks(p.status(app)) {
 			p.note("%s should run, but does not at present. See: regent why %[1]s", app)
 		}
 		return ""
 	}
-	for _, member := range group {
+	for _, member := range starting {
 		if obstacle = p.obstacle(member); obstacle != "" {
 			p.obstacles[head] = obstacle
 			return obstacle
 		}
 	}
-	s := Start{App: head, Group: group}
+	s := Start{App: head, Group: starting}
 	if o := p.status(head).Order; o.Is(policy.OrderStart) && o.Member == "" {
 		s.Type = o.Type
 	}
@@ -88,9 +92,18 @@ func (p *planner) start(app policy.App) (obstacle string) {
 	return ""
 }
 
+// staysOut reports whether an operator has stopped this member of a group, while the rest runs. That stop outlasts the plan.
+func (p *planner) staysOut(app policy.App) bool {
+	a := p.status(app)
+	return a.IsOut() && a.Order.Is(policy.OrderStop)
+}
+
 // needsStart reports whether an app would not run without a start.
 func (p *planner) needsStart(app policy.App) bool {
 	a := p.status(app)
+	if a.IsOut() && !p.stops(app) { // a reload of its settings starts it again, and its group keeps running
+		return false
+	}
 	repaired := a.Cause == status.CauseEnded && p.where(func(n Node) bool { return n.changes(app) }) != nil
 	return !a.ShouldRun() || p.stops(app) || a.State == status.AppFailed || repaired
 }

@@ -87,6 +87,8 @@ func (p *planner) stop(a *status.App, why string) {
 	reason := reasonIdle
 	if a.ShouldRun() {
 		reason, p.interrupted = reasonResume, append(p.interrupted, a.Name)
+	} else if a.IsOut() { // the stop is for its whole group
+		reason = reasonResume
 	}
 	if !p.stops(a.Name) {
 		p.Stop = append(p.Stop, Stop{a.Name, reason})

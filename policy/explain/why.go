@@ -274,7 +274,9 @@ var causeWords = map[status.Cause]wording{
 	status.CauseStaysWithData:  {text: "{app} stays on {owner}, because {copy} has only an incomplete copy of its data"},
 	status.CauseAwaitsData:     {"{app} waits for {holder}, which has its latest data. The copy on {copy} is incomplete", trouble.ToAcceptLoss("{app}", "{copy}")},
 	status.CauseOtherSettings:  {"{app} stays on {owner}, because a better node has other settings. A failback waits until they are the same", toMove},
-	status.CauseClaiming:       {"the best node that can run {app} is about to start it", toWatch},
+	status.CausePassedOver: {"{app} stays on {owner}, because a better node was not the first choice at the failover, and another move would interrupt the app again. " +
+		"It moves when a better node returns", toMove},
+	status.CauseClaiming: {"the best node that can run {app} is about to start it", toWatch},
 }
 
 // ruleOf says why the app runs on its node or does not run, and which command changes that.

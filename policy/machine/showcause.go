@@ -92,6 +92,8 @@ func (m *facts) causeOwned(a *app, owner, chosenNode node.Name) status.Cause {
 		return status.CauseNewer
 	case stays && rec.Pinned:
 		return status.CausePinned
+	case m.staysAfterFailover(a) && !a.respecified():
+		return status.CausePassedOver
 	case stays:
 		return status.CauseChanged
 	case m.betterNodeWillAsk(a, chosenNode):

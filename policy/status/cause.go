@@ -53,6 +53,7 @@ const (
 	CauseStaysWithData Cause = "stays_with_data"
 	CauseAwaitsData    Cause = "awaits_data"
 	CauseOtherSettings Cause = "other_settings"
+	CausePassedOver    Cause = "passed_over"
 
 	CauseFirstCandidate Cause = "first_candidate" // these two are for a singleton
 	CauseNoCandidate    Cause = "no_candidate"

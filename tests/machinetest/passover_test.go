@@ -167,6 +167,9 @@ func TestAStandbyThatWasPassedOverIsNoTrouble(t *testing.T) {
 			if verdict := explain.Check(n.document()); verdict.Level != explain.AllWell {
 				t.Errorf("%s says %+v", n.name, verdict)
 			}
+			if len(c.apps) == 1 {
+				c.wantInWhy(n.name.Base(), "stays on n3@h, because a better node was not the first choice at the failover")
+			}
 		}
 	})
 }

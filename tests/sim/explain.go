@@ -70,6 +70,7 @@ func (w *World) contradicts(said *status.App, r *run, st checkers.Standing, i in
 		return fmt.Sprintf("it runs with epoch %d, not %d", r.epoch, said.Epoch)
 	case said.Cause == status.CauseAfter && w.awaits(i):
 	case r != nil && said.Cause == status.CauseOtherSettings && slices.ContainsFunc(st.Differing, func(n node.Name) bool { return st.Spec.Better(n, said.Node) }):
+	case r != nil && said.Cause == status.CausePassedOver && slices.ContainsFunc(st.PassedOver, func(n node.Name) bool { return st.Spec.Better(n, said.Node) }):
 	case (w.Knobs.Copies || w.Knobs.Stranded) && r != nil && said.Cause == status.CauseStaysWithData:
 	case (w.Knobs.Copies || w.Knobs.Stranded) && r == nil && said.Cause == status.CauseAwaitsData:
 	case !slices.Contains(causesOfRest[r != nil], said.Cause):

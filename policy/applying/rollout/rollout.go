@@ -54,8 +54,8 @@ type Start struct {
 	App     policy.App
 	Type    policy.RestartType
 	Group   []policy.App // without the members that stay stopped
-	Home    node.Name // the best node, if the unit runs there now
-	Resumes bool      // a service is down from an earlier step until this one
+	Home    node.Name    // the best node, if the unit runs there now
+	Resumes bool         // a service is down from an earlier step until this one
 	Place   Place
 }
 

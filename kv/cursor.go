@@ -1,9 +1,7 @@
 package kv
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"time"
 
@@ -24,7 +22,7 @@ func (s *Store) ReadCursor(ctx context.Context, name string) (*notice.Cursor, po
 		return nil, rev, err
 	}
 	var c notice.Cursor
-	switch err := cmp.Or(checkVersion(value), json.Unmarshal(value, &c)); {
+	switch err := decodeKnown(value, &c); {
 	case errors.Is(err, ErrNewer):
 		return nil, rev, wrap(err, "cursor %s", name)
 	case err != nil:

@@ -1,9 +1,7 @@
 package kv
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 
@@ -52,7 +50,7 @@ func (s *Store) ReadLogins(ctx context.Context) (access.Logins, policy.Revision,
 
 func decodeLogins(value []byte) (all access.Logins, err error) {
 	var r loginsRecord
-	switch err := cmp.Or(checkVersion(value), json.Unmarshal(value, &r)); {
+	switch err := decodeKnown(value, &r); {
 	case errors.Is(err, ErrNewer):
 		return nil, wrap(err, "list of logins")
 	case err != nil:

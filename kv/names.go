@@ -1,9 +1,7 @@
 package kv
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 
@@ -35,7 +33,7 @@ func (s *Store) ReadName(ctx context.Context, name string) (GlobalName, policy.R
 		return GlobalName{Name: name}, rev, err
 	}
 	var n GlobalName
-	switch err := cmp.Or(checkVersion(value), json.Unmarshal(value, &n)); {
+	switch err := decodeKnown(value, &n); {
 	case errors.Is(err, ErrNewer):
 		return GlobalName{}, rev, wrap(err, "name %s", name)
 	case err != nil || n.Name != name:

@@ -147,6 +147,14 @@ func decode(key policy.Key, rev policy.Revision, value []byte) policy.Record {
 	return rec
 }
 
+// decodeKnown decodes a record, unless a newer version has written it.
+func decodeKnown[R any](value []byte, into *R) error {
+	if err := checkVersion(value); err != nil {
+		return err
+	}
+	return json.Unmarshal(value, into)
+}
+
 // checkVersion must run before the value is decoded, because a newer version may have changed the
 // type of any other field.
 func checkVersion(value []byte) error {

@@ -70,7 +70,10 @@ func decodeReply(data []byte, resp any) error {
 	if err == nil && head.Error != nil {
 		return fmt.Errorf("%w (%w)", cmp.Or(apiErrors[head.Error.ErrorCode], ErrRejected), head.Error)
 	}
-	if err := cmp.Or(err, json.Unmarshal(data, &resp)); err != nil {
+	if err == nil {
+		err = json.Unmarshal(data, &resp)
+	}
+	if err != nil {
 		return fmt.Errorf("%w: %w", errUnclear, err)
 	}
 	return nil

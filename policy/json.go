@@ -25,7 +25,10 @@ func DecodeObject(value []byte, known any) (Extra, error) {
 		return "", nil
 	}
 	var extra map[string]json.RawMessage
-	if err := cmp.Or(json.Unmarshal(value, known), json.Unmarshal(value, &extra)); err != nil {
+	if err := json.Unmarshal(value, known); err != nil {
+		return "", err
+	}
+	if err := json.Unmarshal(value, &extra); err != nil {
 		return "", err
 	}
 	members := slices.Sorted(maps.Keys(extra))
@@ -192,7 +195,10 @@ func (list *StrictSpecs) UnmarshalJSON(b []byte) (err error) {
 	strict := json.NewDecoder(bytes.NewReader(b))
 	strict.DisallowUnknownFields()
 	var specs []Spec
-	if err := cmp.Or(strict.Decode(new([]plainSpec)), json.Unmarshal(b, &specs)); err != nil {
+	if err := strict.Decode(new([]plainSpec)); err != nil {
+		return err
+	}
+	if err := json.Unmarshal(b, &specs); err != nil {
 		return err
 	}
 	for _, s := range specs {

@@ -77,21 +77,10 @@ func (o *Order) DrainPlan() (text string, _ error) {
 	if cause != "" {
 		return text, failure("drain", "the drain would be refused").WithHint(fmt.Sprintf("to see why, run: regent why %s. To stop such apps, add --force", cause))
 	}
-	if staying := staysWithData(doc, o.Node); !o.Force && !o.LoseData && staying != nil {
+	if staying := explain.StaysWithData(doc, o.Node); !o.Force && !o.LoseData && staying != nil {
 		return text, failure("drain", "some apps would stay").WithHint(trouble.MoveWithoutLoss(explain.Mover(doc, staying)) + ". To accept the loss, add --lose-data")
 	}
 	return text, nil
-}
-
-// staysWithData returns an app of node n that has only standbys with incomplete copies, or nil.
-func staysWithData(doc *status.Document, n node.Name) *status.App {
-	successors := explain.Successors(doc, n)
-	for i, a := range doc.Apps {
-		if a.Node == n && a.DataOn != "" && successors[a.Name] == "" {
-			return &doc.Apps[i]
-		}
-	}
-	return nil
 }
 
 // drainedText says where the apps have gone, and whether node n may stop now. The status after the drain may be nil.

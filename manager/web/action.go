@@ -138,6 +138,11 @@ func (as *actions) running(by *Visitor, seal string) *action {
 func (as *actions) start(by *Visitor, what explain.Action, order *remote.Confirmed) (*action, error) {
 	as.mu.Lock()
 	defer as.mu.Unlock()
+	for _, a := range as.all { // the second of a double click may have passed running() while the first was being confirmed
+		if a.by == by && !a.isDone() && a.Preview.Seal() == order.Preview.Seal() {
+			return a, nil
+		}
+	}
 	if as.closed || len(slices.DeleteFunc(slices.Clone(as.all), (*action).isDone)) >= runningMax {
 		return nil, errors.New("too many actions still wait for their result, so nothing was done. Try again later")
 	}

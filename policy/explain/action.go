@@ -287,6 +287,8 @@ func previewDrain(d *status.Document, p *Preview, action Action) {
 		var cause policy.App
 		if p.Steps, cause = DrainSteps(d, action.Node, false); cause != "" {
 			p.Refusal = fmt.Sprintf("some apps can't move. To see why, run: regent why %s. To stop such apps, run: regent drain %s --force", cause, action.Node)
+		} else if a := StaysWithData(d, action.Node); a != nil {
+			p.Warning = fmt.Sprintf("%s would stay. %s", a.Name, trouble.MoveWithoutLoss(Mover(d, a)))
 		}
 		p.add("%s takes no app until the drain ends, even if it restarts", action.Node)
 		if p.Apps = n.Running; QuorumLoss(d, action.Node) != "" {
@@ -367,4 +369,15 @@ func orEquals(a *status.App, chosen, leaving node.Name) string {
 		return status.Join(all, " or ")
 	}
 	return "one of " + status.ListOf(all)
+}
+
+// StaysWithData returns an app of node n that has only standbys with incomplete copies, or nil.
+func StaysWithData(d *status.Document, n node.Name) *status.App {
+	successors := Successors(d, n)
+	for i, a := range d.Apps {
+		if a.Node == n && a.DataOn != "" && successors[a.Name] == "" {
+			return &d.Apps[i]
+		}
+	}
+	return nil
 }

@@ -46,6 +46,7 @@ type app struct {
 	fitness      fitness.State
 	data         appdata.Report   // see DataChecked
 	found        *policy.Stranded // see StateFound; nil: this node has not looked under its claim
+	looksUnder   policy.Nonce     // the claim to which found belongs
 	differs      bool             // see SettingsCompared
 	recheck      recheck
 	holderData   appdata.Report   // the last report of another node that had the data; it outlasts that node
@@ -266,7 +267,7 @@ func (m *Machine) appWriteAccepted(r *request, value policy.Record) {
 	case OpClaim:
 		a.claim, a.failover.confirmed, a.hasClaimed = r.claim, m.now, true
 		a.take, a.asked = takeNone, false
-		a.found = nil
+		a.found, a.looksUnder = nil, r.claim.nonce
 		m.heartbeat.changed = a.fitness.Retrying() || m.heartbeat.changed
 		if old.First != policy.FirstNone {
 			a.crashes.ClaimedAfterStart()

@@ -25,7 +25,7 @@ const (
 
 var before060 = regexp.MustCompile(`^v?0\.[0-5]\.\d+$`)
 
-// isTooOld reports whether the node runs a version before 0.6.0. A Go program names no version, so for it only
+// isTooOld reports whether the node runs a version before 0.6.0. Most Go programs name no version, so for them only
 // the flag of 0.4.0 can tell. The copies of data have their own check.
 func (mb *member) isTooOld() bool {
 	b := &mb.heartbeat

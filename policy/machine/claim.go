@@ -143,6 +143,7 @@ func (m *Machine) sendClaim(a *app) {
 	m.placeForRehearsal(a, c)
 	m.writeClaim(a, OpClaim, c, func(rec *policy.AppRecord) {
 		m.noteEarlierRun(a, rec)
+		a.noteState(rec)
 		m.countFailback(a, rec)
 		m.noteOrigin(a, rec)
 		rec.Next, rec.First, rec.Error, rec.StoppedBy = policy.Slot{}, policy.FirstNone, "", ""

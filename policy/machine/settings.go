@@ -30,9 +30,9 @@ func (m *facts) settingsSteering(a *app) (s standby.Steering) {
 	onTrial := false
 	for _, n := range s.Nodes {
 		s.Versions = append(s.Versions, m.versionOn(n))
-		onTrial = onTrial || m.aboutOn(a, n).Rehearses
+		onTrial = onTrial || m.aboutOn(m.head(a), n).Rehearses
 	}
-	if a.rec == nil || a.isStopped() || m.liveOwner(a) == "" || !m.ownerRuns(a) {
+	if a.rec == nil || a.isStopped() || m.liveOwner(a) == "" || !m.ownerRuns(a) || a.run.isFrozen() || a.reportBy(a.rec.Owner.Node).Frozen {
 		return s
 	}
 	s.Epoch = a.rec.Owner.Epoch

@@ -33,14 +33,19 @@ func (in StateFound) apply(m *Machine) {
 	}
 }
 
+// hasLooked reports whether this node has looked under the claim that the record names. A lapse of the lease may have ended that claim here.
+func (a *app) hasLooked() bool {
+	return a.found != nil && a.rec != nil && (a.claim != nil || a.rec.Owner.Nonce == a.looksUnder && !a.rec.Owner.Empty())
+}
+
 // hasNewsOfState reports whether the record lacks what this node has found under its claim.
 func (a *app) hasNewsOfState() bool {
-	return a.claim != nil && a.rec != nil && a.found != nil && !a.found.Equal(a.rec.Stranded)
+	return a.hasLooked() && !a.found.Equal(a.rec.Stranded)
 }
 
 // noteState is also part of a release, because an app may write its state only when it stops.
 func (a *app) noteState(rec *policy.AppRecord) {
-	if a.claim != nil && a.found != nil {
+	if a.hasLooked() {
 		rec.Stranded = *a.found
 	}
 }

@@ -13,7 +13,9 @@ import (
 var mayRename = []string{
 	"internal/host/disk/write.go",
 	"embedded/internal/natsd/migrate/migrate.go", "manager/internal/node/voter/seat.go", // directories
-	"manager/local/samehost/cleanup_linux.go",            // marks a cleanup as failed
+	"manager/local/samehost/cleanup_linux.go",                                                            // marks a cleanup as failed
+	"manager/internal/storage/file.go",                                                                   // a stamp names its own inode, and stays inside the app's directory
+	"manager/internal/storage/dircopy/dir_linux.go", "manager/internal/storage/dircopy/parents_linux.go", // the app's files
 	"manager/internal/storage/dircopy/commit_linux.go",   // a plan becomes a record
 	"manager/internal/storage/dircopy/keeper_linux.go",   // a record becomes the former one
 	"manager/internal/storage/dircopy/listfile_linux.go", // a list is written piece by piece
@@ -33,8 +35,8 @@ func inProduct(t *testing.T, visit func(f file, n ast.Node)) {
 
 func TestFilesAreReplacedInOneWay(t *testing.T) {
 	inProduct(t, func(f file, n ast.Node) {
-		if s, ok := n.(*ast.SelectorExpr); ok && types.ExprString(s) == "os.Rename" && !slices.Contains(mayRename, f.path) {
-			t.Errorf("%s calls os.Rename. Use disk.Write", f.path)
+		if s, ok := n.(*ast.SelectorExpr); ok && strings.HasPrefix(s.Sel.Name, "Rename") && types.ExprString(s.X) != "disk" && !slices.Contains(mayRename, f.path) {
+			t.Errorf("%s renames a file. Use disk.Write", f.path)
 		}
 	})
 }

@@ -116,7 +116,7 @@ func (d Draft) Commit() error {
 		return err
 	}
 	err = SyncDir(filepath.Dir(d.path))
-	if errors.Is(err, fs.ErrPermission) {
+	if failed, ok := errors.AsType[*fs.PathError](err); ok && failed.Op == "open" && errors.Is(err, fs.ErrPermission) {
 		return nil // a user may be allowed to write into a directory, but not to open it
 	}
 	return err

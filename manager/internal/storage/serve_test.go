@@ -115,10 +115,19 @@ func TestAStandbyGetsOnlyOfferedDirectories(t *testing.T) {
 	for _, i := range []int{-1, 1} {
 		conn, _, err := newHolder(t).ask(t, "b@h", "web")
 		must(t, err)
-		must(t, send(conn, choice{Dirs: []int{i}}))
+		must(t, send(conn, choice{Dirs: []int{i}, Except: true}))
 		if got, _ := io.ReadAll(conn); len(got) > 0 {
 			t.Errorf("directory %d: got %q", i, got)
 		}
+	}
+}
+
+func TestAStandbyBefore060GetsNoFiles(t *testing.T) {
+	conn, _, err := newHolder(t).ask(t, "b@h", "web")
+	must(t, err)
+	must(t, send(conn, choice{Dirs: []int{0}}))
+	if got, _ := io.ReadAll(conn); len(got) > 0 {
+		t.Errorf("got %q", got)
 	}
 }
 

@@ -151,7 +151,10 @@ func (f CleanupFile) Run(options CleanupOptions) error {
 	}
 	if f.Exists() {
 		err = cmp.Or(err, errors.New(CleanupProcess+" ended without a result"))
-		return cmp.Or(f.Finish(err), err)
+		if finishErr := f.Finish(err); finishErr != nil {
+			return finishErr
+		}
+		return err
 	}
 	return f.Failure()
 }

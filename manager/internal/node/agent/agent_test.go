@@ -339,9 +339,9 @@ func TestFailedDiskWriteIsRetried(t *testing.T) {
 		if s := n.Status(); s.Session != "" {
 			r.t.Errorf("session %q without memory", s.Session)
 		}
-		n.disk.set(func(d *disk) { d.full = false })
+		n.disk.set(func(d *fakeDisk) { d.full = false })
 		n.startApp(r.t)
-		n.disk.set(func(d *disk) {
+		n.disk.set(func(d *fakeDisk) {
 			for i := range len(d.at) - 1 {
 				if pause := d.at[i+1].Sub(d.at[i]); i < 4 && pause < 400*time.Millisecond {
 					r.t.Errorf("tried again after %v", pause)

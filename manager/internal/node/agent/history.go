@@ -18,6 +18,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/regent/regent/internal/host/disk"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/audit"
@@ -265,7 +266,7 @@ func OpenJournal(dir string) (j *Journal, err error) {
 	j = &Journal{oldPath: filepath.Join(dir, journalOld)}
 	path := filepath.Join(dir, journalNow)
 	if lines := append(j.load(j.oldPath), j.load(path)...); len(lines) > 0 {
-		if err := os.WriteFile(j.oldPath, lines, 0o600); err != nil {
+		if err := disk.Replace(j.oldPath, lines); err != nil {
 			return nil, fmt.Errorf("save the events of this node's earlier runs: %w", err)
 		}
 	}

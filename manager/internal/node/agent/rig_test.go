@@ -47,7 +47,7 @@ type rigNode struct {
 	*Agent
 	loop   *loop
 	events *fakeHistory
-	disk   *disk
+	disk   *fakeDisk
 	apps   *apps
 	stop   context.CancelFunc
 	exit   chan machine.ExitNode
@@ -78,13 +78,13 @@ type setup struct {
 	Options
 	Dependencies
 	Machine machine.Config
-	disk    *disk
+	disk    *fakeDisk
 }
 
 // boot starts a node. The optional functions edit its setup first.
 func (r *rig) boot(name node.Name, change ...func(*setup)) *rigNode {
 	r.t.Helper()
-	n := &rigNode{events: &fakeHistory{}, disk: &disk{}, apps: &apps{rig: r}, exit: make(chan machine.ExitNode, 1)}
+	n := &rigNode{events: &fakeHistory{}, disk: &fakeDisk{}, apps: &apps{rig: r}, exit: make(chan machine.ExitNode, 1)}
 	runners := map[policy.App]run.Runner{}
 	s := setup{
 		Options: Options{
@@ -289,8 +289,8 @@ func (l *fakeHistory) types() []string {
 	return types
 }
 
-// disk is a fake disk. It records every state that the node saves.
-type disk struct {
+// fakeDisk is a fake disk. It records every state that the node saves.
+type fakeDisk struct {
 	mu    sync.Mutex
 	saved []machine.Memory
 	at    []time.Time // time of each attempt to save
@@ -299,7 +299,7 @@ type disk struct {
 
 var errFull = errors.New("no space left on device")
 
-func (d *disk) Save(m machine.Memory) error {
+func (d *fakeDisk) Save(m machine.Memory) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.at = append(d.at, time.Now())
@@ -310,7 +310,7 @@ func (d *disk) Save(m machine.Memory) error {
 	return nil
 }
 
-func (d *disk) set(f func(*disk)) {
+func (d *fakeDisk) set(f func(*fakeDisk)) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	f(d)

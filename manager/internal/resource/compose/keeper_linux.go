@@ -205,7 +205,7 @@ func (s sight) stopStrays(ctx context.Context, k Keeper) (err error) {
 	}
 	k.Remark(trouble.Trouble{Kind: trouble.Adopting, Text: "its containers are stopping. They were started without regent"})
 	k.Log.Warn("containers of the project run without regent: the node stops them. If the app runs too, they are a second instance")
-	return cmp.Or(InStopOrder(running, func(c Container) error {
+	stopErr := InStopOrder(running, func(c Container) error {
 		grace := k.App.Stop.Timeout
 		if k.App.HasOwnStopTime() {
 			grace = c.Grace()
@@ -215,7 +215,8 @@ func (s sight) stopStrays(ctx context.Context, k Keeper) (err error) {
 			k.Remark(trouble.KilledInStop(fmt.Errorf("the container %s has not stopped within %v", c.Name, grace)))
 		}
 		return err
-	}), err)
+	})
+	return cmp.Or(stopErr, err)
 }
 
 // stopTime returns how long Docker may take to stop these containers one after the other.

@@ -85,7 +85,13 @@ func (p Project) Examine(ctx context.Context, d Daemon) (Model, error) {
 func (m Model) findLacks(ctx context.Context, d Daemon, all []Container, before []procinfo.Listener) error {
 	noImage := m.findImages(ctx, d)
 	conflict := m.conflict(all)
-	err := cmp.Or(noImage, conflict, m.checkAnonymous(ctx, d, all), m.checkRunning(ctx, d, all)) // the last three need the images
+	err := cmp.Or(noImage, conflict) // the conflict and the next two checks need the images
+	if err == nil {
+		err = m.checkAnonymous(ctx, d, all)
+	}
+	if err == nil {
+		err = m.checkRunning(ctx, d, all)
+	}
 	err = lacks.Join(err, m.checkVolumes(ctx, d), m.checkNetworks(ctx, d))
 	if conflict == nil { // that container may have the names and the ports
 		err = lacks.Join(err, m.checkNames(ctx, d), m.findPorts(all, before))

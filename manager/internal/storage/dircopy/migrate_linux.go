@@ -4,10 +4,6 @@ import "path/filepath"
 
 // What older versions have left on a standby.
 
-// recordRevision makes the next copy compare all files, if a standby's record has another one.
-// The copies of 0.5.0 may lack a capability, or have a removed ACL.
-const recordRevision = 1
-
 // Version 0.6.0 has made no wrapper around the files that it has set aside.
 
 // wrap notes the new path before the move, so that no crash can hide the directory.

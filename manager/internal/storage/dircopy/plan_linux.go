@@ -312,3 +312,7 @@ func (f *fetch) wouldBeLost(e entry) bool {
 	staged, err := f.files.identify(&f.stage, e.path, e.staged)
 	return err != nil || ours != staged
 }
+
+// recordRevision makes the next copy compare all files, if a standby's record has another one.
+// The copies of 0.5.0 may lack a capability, or have a removed ACL.
+const recordRevision = 1

@@ -42,6 +42,7 @@ type app struct {
 	run          *run   // the processes; nil: none
 	crashes      crashes.State
 	attempt      attempt
+	haltCheck    haltCheck
 	setback
 	fitness      fitness.State
 	data         appdata.Report   // see DataChecked
@@ -277,6 +278,7 @@ func (m *Machine) appWriteAccepted(r *request, value policy.Record) {
 				}
 			}
 		}
+		a.haltCheck = haltCheck{claimedAt: value.Rev}
 		a.firstAttempt = old.First != policy.FirstNone || a.firstAttempt && m.mine(old.Owner)
 		m.emitClaim(a, r)
 	case OpRelease, OpClearNext:

@@ -81,9 +81,9 @@ func (m *Machine) begin(c *call) *Refusal {
 	if refusal, handled := m.commandJob(a, c); handled {
 		return refusal
 	}
-	if halt := m.haltOf(a); c.Verb == VerbStart && !c.Cluster && !c.AtBoot && halt != nil && a.started {
-		if c.By == "" && halt.End == "" { // a program does not overrule an operator
-			return refuseStopped(a, halt)
+	if c.Verb == VerbStart && !c.Cluster && !c.AtBoot && m.haltOf(a) != nil && a.started {
+		if b := m.stoppedMember(a); c.By == "" && b != nil { // a program does not overrule an operator
+			return refuseStopped(b, m.haltOf(b))
 		}
 		c.Cluster = true // the member can only start where its group is
 	}

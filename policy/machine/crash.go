@@ -179,7 +179,7 @@ func (a *app) isBetweenRuns() bool {
 // hasFollowerDown reports whether the app is a group's head, and a follower is not healthy. The head holds the
 // pause of the whole group, so it must not forget that pause while only the head is healthy.
 func (m *facts) hasFollowerDown(a *app) bool {
-	return !m.follows(a) && slices.ContainsFunc(m.later(a), func(b *app) bool { return !m.isHealthy(b) && !m.isStoppedInGroup(b) })
+	return !m.follows(a) && slices.ContainsFunc(m.later(a), func(b *app) bool { return !m.isHealthy(b) && m.stoppedMember(b) == nil })
 }
 
 // isHealthy reports whether an instance of the app has completed its start and still runs, and its health check does not fail.

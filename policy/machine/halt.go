@@ -20,6 +20,30 @@ func (m *facts) haltOf(a *app) *policy.Order {
 
 func haltKey(a *app) policy.Key { return policy.Key{Kind: policy.KeyHalt, Name: string(a.App)} }
 
+// haltCheck keeps a member from starting before its new owner knows its halt. The stop of a member that has no owner
+// is confirmed at once, even if some node can't be reached. Unlike the stop of a group, it leaves the app's record as it is.
+type haltCheck struct {
+	claimedAt policy.Revision
+	hasAsked  bool
+}
+
+// mayLackHalt reports whether this node's knowledge of the halt is older than its claim.
+func (m *facts) mayLackHalt(a *app) bool {
+	hasRead := a.haltCheck.hasAsked && m.recordOfOrder(haltKey(a)).req == nil
+	if m.bucket.seq >= a.haltCheck.claimedAt || hasRead || !m.isApart(a) {
+		return false
+	}
+	m.collector.awaitChange()
+	return true
+}
+
+func (m *Machine) rereadHalt(a *app) {
+	if r := m.orderRecord(haltKey(a)); r.req == nil {
+		m.reread(&r.record)
+		a.haltCheck.hasAsked = true
+	}
+}
+
 // commandHalt queues the stop of one member.
 func (m *Machine) commandHalt(a *app, c *call) *Refusal {
 	if !m.isApart(a) {
@@ -44,10 +68,15 @@ func (m *Machine) haltsToEnd(a *app) (records []*orderRecord) {
 }
 
 // orderHere gives an order in the name of this node. It holds here at once, and decideOrders writes it.
+// It gives way to an operator's order that was on its way to this node.
 func (m *Machine) orderHere(a *app, o policy.Order) {
 	o.Name, o.At, o.Node, o.ID = string(a.App), m.cfg.Wall(), m.cfg.Self, policy.Nonce(m.cfg.NewID())
 	o.Serial = m.nextSerial(a, policy.KeyHalt)
-	m.orderRecord(o.Key()).last = &o
+	r := m.orderRecord(o.Key())
+	if !r.isDraft && r.last != nil {
+		r.replaces = r.last.Serial
+	}
+	r.last, r.isDraft = &o, true
 	m.touch(a)
 	m.markChanged()
 }
@@ -139,7 +168,7 @@ func (c *call) concerns(b *app) bool {
 	return named != nil && (b == named || named.needsMember(b) || b.needsMember(named))
 }
 
-// isStoppedInGroup reports whether an operator has stopped the app, or a member that it needs.
-func (m *facts) isStoppedInGroup(a *app) bool {
-	return slices.ContainsFunc(m.withNeeded(a), func(b *app) bool { return m.haltOf(b) != nil && m.haltOf(b).End == "" })
+// stoppedMember returns the app or a member that it needs, if an operator has stopped it; or nil.
+func (m *facts) stoppedMember(a *app) *app {
+	return firstWhere(m.withNeeded(a), func(b *app) bool { return m.haltOf(b) != nil && m.haltOf(b).End == "" })
 }

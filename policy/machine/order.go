@@ -24,6 +24,9 @@ type orderRecord struct {
 	held []string      // of a pause: the moves that it has held back
 	sent policy.Nonce  // the ID of the last order that this node has sent
 
+	isDraft  bool  // last comes from orderHere, and is not known to be stored
+	replaces int64 // of a draft: the serial of the last order that was read
+
 	damaged bool // the record can't be read, and no operator has deleted it
 }
 
@@ -90,10 +93,11 @@ func (m *Machine) learnOrder(c policy.Record) {
 		m.assumeOrder(r, policy.OrderDrain)
 	}
 	o, was := c.Order, r.last
-	if o == nil || was != nil && o.Serial < was.Serial {
+	overrules := o != nil && r.isDraft && o.Serial > r.replaces && o.By != "" // the draft was made without knowing this command
+	if o == nil || was != nil && o.Serial < was.Serial && !overrules {
 		return
 	}
-	r.last = o
+	r.last, r.isDraft = o, false
 	if a := m.appOf[policy.App(c.Key.Name)]; a != nil && c.Key.Kind == policy.KeyRun {
 		m.followMissedStop(a, was, o)
 		m.touch(a)

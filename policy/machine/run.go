@@ -152,6 +152,8 @@ func (m *Machine) startOwned(a *app) {
 	case m.whyIdle(a) != "":
 		m.startIdle(a, c)
 	case !m.turnToStart(a):
+	case m.mayLackHalt(a):
+		m.rereadHalt(a)
 	case m.mountBar(a) != "":
 	case c.state != claimActive && a.reasserting():
 	case c.mustReread && m.bucket.lost != "":

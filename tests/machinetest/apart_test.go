@@ -252,3 +252,47 @@ func TestAStoppedMemberStaysStoppedWithoutItsGroup(t *testing.T) {
 	g.order("n2", everywhere(machine.VerbStart, "git"), "ok")
 	g.wantSteps("+git@n1")
 }
+
+func TestTheEndOfAMemberDoesNotReplaceAnOperatorsStop(t *testing.T) {
+	g := bootEstate(t)
+	owner := g.node("n1")
+	owner.deaf = true
+	g.node("n2").call(stopMember("git"))
+	g.run(100 * time.Millisecond)
+	owner.crash("git", true)
+	g.run(100 * time.Millisecond)
+	owner.deaf = false
+	owner.snapshot()
+	g.wantSteps("-git@n1")
+	g.order("n2", everywhere(machine.VerbStop, "db"), "ok")
+	g.order("n2", everywhere(machine.VerbStart, "db"), "ok")
+	g.wantSteps("-db@n1 -proxy@n1 +db@n1 +proxy@n1")
+}
+
+func TestAProgramDoesNotEndTheStopOfWhatItsAppNeeds(t *testing.T) {
+	g := bootEstate(t)
+	g.node("n1").crash("git", true)
+	g.wantSteps("-git@n1")
+	g.order("n2", stopMember("db"), "ok")
+	g.node("n1").call(machine.Command{Verb: machine.VerbStart, App: "git"})
+	g.wantSteps("-db@n1")
+}
+
+func TestANodeWithAnOldMirrorStartsNoStoppedMember(t *testing.T) {
+	g := bootEstate(t)
+	g.order("n3", machine.Command{Verb: machine.VerbPermit, App: "db"}, "ok")
+	late := g.node("n2")
+	late.deafTo, late.lose = g.node("n3"), 1000
+	g.node("n1").kill()
+	g.run(10 * time.Second)
+	late.deaf = true
+	g.node("n3").call(stopMember("db"))
+	g.run(100 * time.Millisecond)
+	g.wantTraced("n3 reply 2: ok")
+	late.lose = 0
+	g.run(2 * time.Second)
+	if slices.Contains(g.steps, "+db@n2") {
+		g.failWithTrace("db has started")
+	}
+	g.wantTraced("n2 START proxy")
+}

@@ -56,7 +56,7 @@ func (c *cluster) startEmpty(t *testing.T, n int) {
 		m.asRoot(t, units+fmt.Sprintf(`dpkg -i regent_*.deb
 			echo %s | install -m 400 /dev/stdin /etc/regent/cookie
 			echo '%s' >/etc/regent/cluster.yaml
-			systemctl enable --now regent`, cookie, benchHead))
+			systemctl enable --now regent`, cookie, c.topLevel+benchHead))
 	}
 	c.awaitCalm(t)
 }

@@ -102,6 +102,7 @@ type cluster struct {
 	a, b, c, hub *machine
 	all          []*machine
 	program      string
+	topLevel     string  // more lines for the file of startEmpty
 	client       *client // nil: the app has no address
 }
 

@@ -27,6 +27,8 @@ type recipeRow struct {
 	packages string // Debian's names; a standby installs them again
 	units    string // they and the timers of the packages are enabled and run on all machines before regent
 	program  string // the name of a process that only one machine may have
+	lease    string // optional: a longer one, for a recipe that keeps the processors busy
+	choices  string // optional: flags that answer the questions of regent apply
 
 	prepare func(*testing.T, *cluster) // optional; it runs first
 	install string                     // on each machine, before the units start: makes what a fresh installation makes, such as keys
@@ -35,9 +37,10 @@ type recipeRow struct {
 	write string // on the hub: stores the record $N at 10.0.0.9, and succeeds only if the service has acknowledged that
 	read  string // on the hub: prints the numbers of all records between white space. Other words are ignored.
 
-	life    string                     // optional, on a standby: ordinary life, beside that in ordinaryLife
-	onAside string                     // optional, on a machine that has set files aside: it must succeed
-	onLoss  func(*testing.T, *cluster) // optional; it runs while a is off, and the service answers again
+	onStart func(*testing.T, *recipeTrial) // optional; it runs after the first copies, and takes the recipe's steps
+	life    string                         // optional, on a standby: ordinary life, beside that in ordinaryLife
+	onAside string                         // optional, on a machine that has set files aside: it must succeed
+	onLoss  func(*testing.T, *cluster)     // optional; it runs while a is off, and the service answers again
 }
 
 // recipeRows has a row for each heading of the page. A file adds its rows with addRecipe.
@@ -51,6 +54,7 @@ type printedRecipe struct {
 	config       string
 	app          string // the first one in the block
 	every, loss  time.Duration
+	steps        map[string][]typed // the commands below each subheading
 }
 
 // typed has the lines below a comment such as "# on b and c".
@@ -73,6 +77,8 @@ func printedRecipes(t *testing.T) map[string]printedRecipe {
 }
 
 func parseRecipe(t *testing.T, heading, text string) (r printedRecipe) {
+	parts := strings.Split(text, "\n### ")
+	text, r.steps = parts[0], parseSteps(t, parts[1:])
 	for _, b := range recipeBlock.FindAllStringSubmatch(text, -1) {
 		switch {
 		case b[1] == "yaml" && r.config == "":
@@ -97,6 +103,17 @@ func parseRecipe(t *testing.T, heading, text string) (r printedRecipe) {
 	return r
 }
 
+func parseSteps(t *testing.T, sections []string) map[string][]typed {
+	steps := map[string][]typed{}
+	for _, section := range sections {
+		heading, text, _ := strings.Cut(section, "\n")
+		for _, b := range recipeBlock.FindAllStringSubmatch(text, -1) {
+			steps[heading] = append(steps[heading], parseTyped(t, b[2])...)
+		}
+	}
+	return steps
+}
+
 func parseTyped(t *testing.T, block string) (all []typed) {
 	for _, part := range strings.Split("\n"+block, "\n# on ")[1:] {
 		where, script, _ := strings.Cut(part, "\n")
@@ -113,6 +130,9 @@ func TestEachRecipeHasARow(t *testing.T) {
 	printed := printedRecipes(t)
 	equal(t, "the rows", fmt.Sprintf("%q", slices.Sorted(maps.Keys(recipeRows))), fmt.Sprintf("%q", slices.Sorted(maps.Keys(printed))))
 	for heading, r := range printed {
+		if len(r.steps) > 0 && recipeRows[heading].onStart == nil {
+			t.Errorf("%s: the row does not take the steps", heading)
+		}
 		if r.loss <= r.every {
 			t.Errorf("%s: a loss of %v leaves no time for a copy each %v", heading, r.loss, r.every)
 		}
@@ -135,6 +155,9 @@ func TestRecipes(t *testing.T) {
 			r := &recipeTrial{cluster: bootCluster(t, row.program), recipeRow: row, printedRecipe: printed[heading]}
 			r.beginWithoutRegent(t)
 			r.follow(t)
+			if r.onStart != nil {
+				r.onStart(t, r)
+			}
 			r.rehearse(t)
 			r.ordinaryLife(t)
 			r.losePower(t)
@@ -177,14 +200,17 @@ func (r *recipeTrial) beginWithoutRegent(t *testing.T) {
 		m.patiently(t, asDebian+r.install+"\nsystemctl enable --now "+r.units+" $(dpkg -L "+r.packages+" | grep -o '[^/]*[^@]\\.timer$')")
 	}
 	r.a.patiently(t, r.before)
+	if r.lease != "" {
+		r.topLevel = "lease: " + r.lease + "\n"
+	}
 	r.startEmpty(t, 0)
 }
 
 // follow takes the steps with which the page opens, up to the rehearsal.
 func (r *recipeTrial) follow(t *testing.T) {
 	r.enter(t, r.first)
-	r.edit(t, guide.Example{Config: r.config}.AddTo(benchHead))
-	said := r.a.patiently(t, "regent apply cluster.yaml --yes")
+	r.edit(t, guide.Example{Config: r.config}.AddTo(r.topLevel+benchHead))
+	said := r.a.patiently(t, "regent apply cluster.yaml --yes "+r.choices)
 	t.Log(said)
 	if strings.Contains(said, "recipes.md") {
 		t.Error("regent apply names a trap that the recipe should have cured")
@@ -220,12 +246,16 @@ func (c *cluster) servesOn(t *testing.T, machines ...*machine) {
 
 func (r *recipeTrial) enter(t *testing.T, commands []typed) {
 	for _, c := range commands {
-		for _, m := range r.all {
-			if c.where == "all machines" || slices.Contains(strings.Fields(c.where), m.name) {
-				t.Logf("%s$ %s\n%s", m.name, c.script, m.run(t, c.script))
-			}
+		for _, m := range r.machinesOf(c) {
+			t.Logf("%s$ %s\n%s", m.name, c.script, m.run(t, c.script))
 		}
 	}
+}
+
+func (r *recipeTrial) machinesOf(c typed) []*machine {
+	return having(r.all, func(m *machine) bool {
+		return c.where == "all machines" || slices.Contains(strings.Fields(c.where), m.name)
+	})
 }
 
 // removeSetAside waits until all is well, and removes what is set aside. Only these machines may have done that.
@@ -278,7 +308,7 @@ func (r *recipeTrial) ordinaryLife(t *testing.T) {
 	r.hasAllRecords(t, "ordinary life on b")
 }
 
-var copyAge = regexp.MustCompile(`the copy on regent@[bc] is ([\w.]+) old`)
+var copyAge = regexp.MustCompile(`the copy on regent@\w is ([\w.]+) old`)
 
 // awaitCopiesAfter returns a time that the copies of both standbys have reached, as the status tells it.
 func (r *recipeTrial) awaitCopiesAfter(t *testing.T, after time.Time) (reached time.Time) {

@@ -186,7 +186,7 @@ func (h requestHandler) do(ctx context.Context, r service.Request, who access.Ca
 	return nil, h.node.Unstable().Call(ctx, machine.Command{
 		Verb: machine.Verb(r.Verb), App: r.App, Type: r.Type, All: r.All,
 		Permitted: r.Permitted != nil && *r.Permitted, Persist: r.Persist,
-		Cluster: r.Cluster, Member: r.Member, Node: r.Node, For: r.Duration(), Force: r.Force, Reason: r.Reason, By: who.Calling(r.User),
+		Cluster: r.Cluster, Member: r.Member, KeepStops: r.KeepStops, Node: r.Node, For: r.Duration(), Force: r.Force, Reason: r.Reason, By: who.Calling(r.User),
 		Voters: h.node.roster.Get().Current(), LoseData: r.LoseData, AcceptData: r.AcceptData,
 	})
 }

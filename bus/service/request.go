@@ -66,7 +66,7 @@ var verbs = map[string]struct {
 }{
 	VerbStatus:     {[]string{"history", "examine", "page"}, checkStatus},
 	VerbLogs:       {[]string{"app", "from", "tail", "since", "excerpts"}, checkLogs},
-	VerbStart:      {[]string{"app", "type", "cluster", "user"}, checkApp},
+	VerbStart:      {[]string{"app", "type", "cluster", "keep_stops", "user"}, checkApp},
 	VerbStop:       {[]string{"app", "all", "cluster", "member", "reason", "user"}, checkApp},
 	VerbTakeover:   {[]string{"app", "type", "rehearse", "lose_data"}, checkTakeover},
 	VerbPermit:     {[]string{"app", "permitted", "persist"}, checkPermit},
@@ -107,12 +107,13 @@ type Request struct {
 	TimeoutMS *int64             `json:"timeout_ms,omitempty"` // the failover timeout; nil: 0
 	Nodes     [][]node.Name      `json:"nodes,omitempty"`      // best first; equal nodes share a list
 
-	Cluster bool   `json:"cluster,omitempty"` // start or stop the app on all nodes, and keep it so
-	ForMS   int64  `json:"for_ms,omitempty"`  // how long a drain or pause lasts; see Duration
-	Member  bool   `json:"member,omitempty"`  // stop, with cluster: only the app and those that need it, and not its whole group
-	Force   bool   `json:"force,omitempty"`   // also drain apps that no other node can run
-	Reason  string `json:"reason,omitempty"`
-	User    string `json:"user,omitempty"` // who sends the request, in the sender's own words
+	Cluster   bool   `json:"cluster,omitempty"`    // start or stop the app on all nodes, and keep it so
+	ForMS     int64  `json:"for_ms,omitempty"`     // how long a drain or pause lasts; see Duration
+	KeepStops bool   `json:"keep_stops,omitempty"` // start, with cluster: the members that are stopped alone stay so
+	Member    bool   `json:"member,omitempty"`     // stop, with cluster: only the app and those that need it, and not its whole group
+	Force     bool   `json:"force,omitempty"`      // also drain apps that no other node can run
+	Reason    string `json:"reason,omitempty"`
+	User      string `json:"user,omitempty"` // who sends the request, in the sender's own words
 
 	Voters []node.Name        `json:"voters,omitempty"`
 	Apps   policy.StrictSpecs `json:"apps,omitempty"`

@@ -16,7 +16,7 @@ import (
 
 // ApplyStart starts an app of the plan.
 func (c *Command) ApplyStart(ctx context.Context, doc *status.Document, s rollout.Start) (Outcome, error) {
-	o := &Order{Action: explain.Action{Verb: service.VerbStart, App: s.Group[0], Type: s.Type}, Before: doc, c: c}
+	o := &Order{Action: explain.Action{Verb: service.VerbStart, App: s.Group[0], KeepStops: s.KeepStops, Type: s.Type}, Before: doc, c: c}
 	return o.Do(ctx, nil)
 }
 

@@ -17,7 +17,7 @@ import (
 type start struct{ aboutApp }
 
 func (start) request(a explain.Action) service.Request {
-	return service.Request{Verb: service.VerbStart, App: a.App, Type: a.Type, Cluster: a.On == ""}
+	return service.Request{Verb: service.VerbStart, App: a.App, Type: a.Type, Cluster: a.On == "", KeepStops: a.KeepStops}
 }
 
 func (start) do(ctx context.Context, o *Order) error {

@@ -38,7 +38,7 @@ func (t takeover) check(o *Order) error {
 	case o.Node != "":
 	case a.Local():
 		return failure("takeover", "%s is a local app, so it can't move", a.Name)
-	case !o.Before.Quorum.OK, a.State == status.AppStopped:
+	case !o.Before.Quorum.OK, a.State == status.AppStopped && !a.IsOut():
 		return notRunningError(o.Before, a, "takeover")
 	case t.target(o) == "":
 		return failure("takeover", "no other node can run %s", a.Name).WithHint("to see why, run: regent why " + string(a.Name))

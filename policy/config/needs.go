@@ -37,11 +37,26 @@ func (c *Config) needsDirectly(user, earlier policy.App) bool {
 		return true // the files define too little to tell
 	case slices.Contains(a.With, earlier), slices.Contains(a.After, earlier):
 		return true
-	case slices.Contains(a.Beside, earlier):
-		return a.usesMountOf(b)
 	}
-	onlyHolds := !b.HasProcesses() && len(b.Mounts)+len(b.FloatingIPs) > 0
-	return onlyHolds && len(a.With) > 0 || a.usesMountOf(b)
+	// A unit names no paths, and a command may hide them. So only "beside" can say that an app does without a disk.
+	isHolder := len(b.Mounts) > 0 || !b.HasProcesses() && len(b.FloatingIPs) > 0
+	return isHolder && c.areJoinedByWith(user, earlier) || a.usesMountOf(b)
+}
+
+// areJoinedByWith reports whether two members would be one group without the key "beside".
+func (c *Config) areJoinedByWith(from, to policy.App) bool {
+	reached := []policy.App{from}
+	for i := 0; i < len(reached); i++ {
+		for _, name := range c.Together(from) {
+			a, _ := c.App(name)
+			b, _ := c.App(reached[i])
+			isLinked := a != nil && b != nil && (slices.Contains(a.With, b.Name) || slices.Contains(b.With, a.Name))
+			if isLinked && !slices.Contains(reached, name) {
+				reached = append(reached, name)
+			}
+		}
+	}
+	return slices.Contains(reached, to)
 }
 
 // usesMountOf reports whether the app names a path on a disk of another app.

@@ -26,6 +26,7 @@ type Action struct {
 	For    time.Duration
 	Reason string
 
+	KeepStops      bool // start: the members that are stopped alone stay so
 	Group          bool // stop: all members of the app's group
 	LoseData       bool // the person accepts the loss that the preview names
 	Force          bool // drain: also stop the apps that no other node can run

@@ -44,7 +44,7 @@ func OthersText(d *status.Document, action Action) string {
 	default:
 		return ""
 	}
-	others := slices.DeleteFunc(slices.Clone(members), func(name policy.App) bool { return name == a.Name })
+	others := slices.DeleteFunc(slices.Clone(members), func(name policy.App) bool { return name == a.Name || d.FindApp(name).IsOut() })
 	for _, job := range jobs {
 		others = append(others, job.Name)
 	}

@@ -317,7 +317,7 @@ func ruleOf(a *status.App, d *status.Document) string {
 	case a.Follows != "" && a.Cause == status.CauseTogether:
 		return fmt.Sprintf("the job follows %s: it runs on that app's node, and only while that app runs. See: regent why %[1]s", a.Follows)
 	case len(a.Together) > 0 && (a.Cause == status.CauseTogether || a.Cause == status.CauseStarting):
-		return status.OneLine(fmt.Sprintf("these apps run on one node, and start in this order: %s. The node is chosen for %s. See: regent why %[2]s", status.Join(a.Together, ", "), a.Together[0]))
+		return status.OneLine(fmt.Sprintf("these apps run on one node, and each starts after those that it needs: %s. The node is chosen for %s. See: regent why %[2]s", status.Join(a.Together, ", "), a.Together[0]))
 	case strandedRule(a) != "":
 		return strandedRule(a)
 	case a.Cause == status.CauseStaysWithData:

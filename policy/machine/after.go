@@ -92,7 +92,7 @@ func (m *facts) refuseStoppedDependency(a *app) *Refusal {
 		return nil
 	}
 	for _, b := range m.needs(a) {
-		if m.head(b).isStopped() && !slices.ContainsFunc(m.groupOrSelf(b), func(b *app) bool { return b.order.starts() }) || m.localAppIsStopped(b) {
+		if m.head(b).isStopped() && !slices.ContainsFunc(m.groupOrSelf(b), func(b *app) bool { return b.order.starts() }) || m.localAppIsStopped(b) || m.isHalted(b) {
 			return needsStart(a, b)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine/internal/fitness"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/trouble/fault"
 )
 
 // How are the members of a group handled apart? They share an owner, but each waits only for those that it needs.
@@ -54,7 +55,10 @@ func (m *facts) isApart(a *app) bool {
 	if len(group) <= 1+len(m.dependants(a)) || slices.ContainsFunc(group, func(b *app) bool { return !b.knowsNeeds() }) {
 		return false
 	}
-	return !m.anyMember(func(mb *member) bool { return mb.isUp() && mb.known && mb.heartbeat.Capability < Numbered })
+	isOld := func(mb *member) bool {
+		return mb.known && mb.heartbeat.Capability < Numbered && (mb.isUp() || a.listed(mb.name))
+	}
+	return !m.anyMember(isOld)
 }
 
 // outCause returns the member because of which the app is out, or nil. That may be the app itself.
@@ -159,8 +163,11 @@ func (m *facts) hasUntriedNode(a *app) bool {
 
 // staysAfterFailure reports whether the group stays on this node although the app has failed here for good.
 func (m *facts) staysAfterFailure(a *app, e runEnd) bool {
-	if e.wrongData || e.onTrial || a.endsNode(e) || !m.othersRunOn(a) {
+	if e.onTrial || a.endsNode(e) || !m.othersRunOn(a) {
 		return false
+	}
+	if e.wrongData {
+		return a.claim.hadData // then somebody has changed it here, and no other node can know better
 	}
 	return m.haltsAfter(a, e) || !m.hasUntriedNode(a)
 }
@@ -194,9 +201,9 @@ func (m *Machine) endAlone(a *app, c *claim, e runEnd) bool {
 }
 
 // idleFailed handles an idle instance that could not stamp its data. It reports whether the group stays here.
-// It does not if the data is wrong, because no member may run beside data that belongs to another instant.
+// It does not if this node has never had the data, because no member may run beside data of another instant.
 func (m *Machine) idleFailed(a *app, c *claim, e runEnd) (stays bool) {
-	if e.wrongData {
+	if e.fault == fault.WrongData && !c.hadData {
 		return false
 	}
 	c.state = claimRestarting
@@ -213,4 +220,7 @@ func (m *facts) isIdleOn(a *app, n node.Name) bool {
 }
 
 // isUp reports whether the owner may write that the app runs. That includes a member that is out, because nothing waits for it.
-func (m *facts) isUp(a *app) bool { return a.run.serves() || a.run.works() && m.outCause(a) != nil }
+func (m *facts) isUp(a *app) bool {
+	hasNoIdle := a.run == nil && a.idleAgain != 0
+	return a.run.serves() || (a.run.works() || hasNoIdle) && m.outCause(a) != nil
+}

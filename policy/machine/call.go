@@ -81,17 +81,21 @@ func (m *Machine) begin(c *call) *Refusal {
 	if refusal, handled := m.commandJob(a, c); handled {
 		return refusal
 	}
-	if c.Verb == VerbStart && !c.Cluster && !c.AtBoot && m.haltOf(a) != nil && a.started {
-		if b := m.stoppedMember(a); c.By == "" && b != nil { // a program does not overrule an operator
+	if c.Verb == VerbStart && !c.AtBoot && !c.KeepStops && c.Type == "" && m.isOutAlone(a) && (c.Cluster || a.started) {
+		if b := m.stoppedMember(a); c.By == "" && !c.Cluster && b != nil { // a program does not overrule an operator
 			return refuseStopped(b, m.haltOf(b))
 		}
-		c.Cluster = true // the member can only start where its group is
+		m.commandUnhalt(a, c)
+		return nil
 	}
 	switch {
 	case c.Cluster && c.Verb == VerbStop && c.Member:
 		return m.commandHalt(a, c)
 	case c.isPause() || c.Cluster && (c.Verb == VerbStart || c.Verb == VerbStop):
-		c.app, c.named = m.head(a), a
+		c.app = m.head(a)
+		if !c.KeepStops {
+			c.named = a
+		}
 		return m.commandOrder(c)
 	case c.Verb == VerbStart && m.isOrderedToStop(a):
 		c.app = m.head(a)

@@ -25,6 +25,7 @@ type claim struct {
 
 	state      claimState
 	progress   startProgress
+	hadData    bool       // an instance has passed the check of its data, even an idle one
 	end        *runEnd    // how its last instance ended; nil while the next one runs
 	ended      Instant    // when its last instance ended
 	mustReread bool       // the instance ended while the mirror was lost: read the record before a restart

@@ -64,6 +64,9 @@ func (m *facts) cannotRunWithout(a *app, n node.Name, ignore ...status.Standing)
 			return toStart[i]
 		}
 		for _, b := range m.needs(toStart[i]) {
+			if m.outCause(b) != nil {
+				return b
+			}
 			switch b = m.head(b); {
 			case b.isStopped():
 				return b

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/status"
 )
 
 // What does "regent stop" do to one member of a group? It writes a *halt*: an order under the key halt.APP. The group stays
@@ -54,6 +55,24 @@ func (m *Machine) commandHalt(a *app, c *call) *Refusal {
 	c.unwritten = []*orderRecord{m.orderRecord(haltKey(a))}
 	m.markDirty()
 	return nil
+}
+
+// commandUnhalt queues the start of a member whose group runs. A start of the whole group would also clear the failures of
+// other members, and so let the group move again.
+func (m *Machine) commandUnhalt(a *app, c *call) {
+	c.app, c.named, c.list = a, a, &m.orderCalls
+	c.order = policy.Order{Verb: policy.OrderUnhalt, Name: string(a.App), By: c.By, Node: m.cfg.Self, ID: policy.Nonce(m.cfg.NewID())}
+	c.unwritten = m.haltsToEnd(a)
+	if own := m.orderRecord(haltKey(a)); !slices.Contains(c.unwritten, own) {
+		c.unwritten = append(c.unwritten, own)
+	}
+	m.markDirty()
+}
+
+// isOutAlone reports whether the app is out while its group runs.
+func (m *facts) isOutAlone(a *app) bool {
+	head := m.head(a)
+	return m.group(a) != nil && m.outCause(a) != nil && m.liveOwner(head) != "" && !head.isStopped() && !m.isOrderedToStop(a)
 }
 
 // haltsToEnd returns the records that a start of the app must write before those of its group.
@@ -115,7 +134,7 @@ func (m *Machine) leaveHalt(a *app) {
 	if halt == nil || m.group(a) != nil || !m.spec.inForce() || !m.spec.settled() {
 		return
 	}
-	if halt.End == "" && !m.isOrderedToStop(a) {
+	if halt.End == "" { // it also replaces a stop of "regent apply", which would start the app again
 		stop := *halt
 		stop.Verb, stop.Serial = policy.OrderStop, m.nextSerial(a, policy.KeyRun)
 		m.orderRecord(stop.Key()).last = &stop
@@ -135,18 +154,26 @@ func (m *facts) isIdleOrGone(a *app) bool {
 	return owner.phase != "" && (owner.Idle || owner.Run == 0)
 }
 
-// haltResult reports whether a member and those that need it have stopped.
-func (m *facts) haltResult(a *app) bool {
-	return m.isIdleOrGone(a) && !slices.ContainsFunc(m.dependants(a), func(b *app) bool { return !m.isIdleOrGone(b) })
+// haltResult reports whether a member and those that need it have stopped. A failed cleanup stops their whole group.
+func (m *facts) haltResult(a *app) (bool, *Refusal) {
+	if m.unclean(a) != nil {
+		return true, &Refusal{RefuseBlocked, m.unclean(a).blame(m.unclean(a).fitness.CleanupError())}
+	}
+	if owner := m.reportOf(m.head(a), m.head(a).lastNode()); owner.Unable == status.StandingCleanup {
+		return true, &Refusal{RefuseBlocked, owner.Error}
+	}
+	runs := func(b *app) bool { return !m.isIdleOrGone(b) }
+	return !runs(a) && !slices.ContainsFunc(m.dependants(a), runs), nil
 }
 
 // membersResult continues the result of a start whose group runs. It waits for the members that were out.
 func (m *facts) membersResult(c *call) (bool, *Refusal) {
 	group := m.group(c.app)
-	for _, b := range group {
-		if o := m.haltOf(b); o != nil && o.End == policy.EndedBadly && o.Serial > c.order.Serial {
-			return true, &Refusal{RefuseFailed, b.blame(o.Reason)}
-		}
+	if failure := m.endedSince(c); failure != nil {
+		return true, failure
+	}
+	if m.head(c.app).isStopped() {
+		return true, &Refusal{RefuseStopped, string(c.App)}
 	}
 	for _, b := range group {
 		if !c.concerns(b) {
@@ -155,11 +182,21 @@ func (m *facts) membersResult(c *call) (bool, *Refusal) {
 		if why := m.setbackOf(b).Why; why != "" {
 			return true, &Refusal{RefuseFailed, b.blame(why)}
 		}
-		if m.outCause(b) == nil && len(m.readyOn(b)) == 0 && m.isApart(b) {
+		if m.outCause(b) == nil && len(m.readyOn(b)) == 0 && b.knowsNeeds() {
 			return false, nil
 		}
 	}
 	return true, nil
+}
+
+// endedSince returns why a member has ended badly after a start, or nil.
+func (m *facts) endedSince(c *call) *Refusal {
+	for _, b := range m.group(c.app) {
+		if o := m.haltOf(b); o != nil && o.End == policy.EndedBadly && o.Serial > c.order.Serial {
+			return &Refusal{RefuseFailed, b.blame(o.Reason)}
+		}
+	}
+	return nil
 }
 
 // concerns reports whether a start brings a member back: the one that it names, or one that needs it, or that it needs.
@@ -171,4 +208,10 @@ func (c *call) concerns(b *app) bool {
 // stoppedMember returns the app or a member that it needs, if an operator has stopped it; or nil.
 func (m *facts) stoppedMember(a *app) *app {
 	return firstWhere(m.withNeeded(a), func(b *app) bool { return m.haltOf(b) != nil && m.haltOf(b).End == "" })
+}
+
+// isHalted reports whether the app or a member that it needs is stopped, or has ended by itself.
+func (m *facts) isHalted(a *app) bool {
+	cause := m.outCause(a)
+	return cause != nil && m.haltOf(cause) != nil
 }

@@ -157,7 +157,8 @@ type (
 
 		AcceptData bool // reset: the next start is on this node, although another one has stranded state
 
-		Member bool // stop, with Cluster: only the app and those that need it, and not its whole group
+		KeepStops bool // start, with Cluster: the members that are stopped alone stay so
+		Member    bool // stop, with Cluster: only the app and those that need it, and not its whole group
 
 		AtBoot bool // the command comes from the node's boot options, and never times out
 	}

@@ -363,10 +363,12 @@ func (m *Machine) orderResult(c *call) (bool, *Refusal) {
 		return true, m.giveUpOrder(c, noQuorum)
 	}
 	o := orderAbout(&m.facts, c.order.Key().Kind, c.order.Name)
-	if c.app != nil && !c.order.Is(policy.OrderHalt) {
+	if c.app != nil && c.order.Key().Kind != policy.KeyHalt {
 		o = m.groupOrder(c.app, o.Key().Kind)
 	}
 	switch behind := m.nodeBehind(c.writtenRev); {
+	case c.order.Is(policy.OrderUnhalt) && o.End != "": // it has started, and ended again
+		return true, m.endedSince(c)
 	case o.Verb != c.order.Verb:
 		return true, refuse(RefuseOvertaken, "this command no longer holds: %s", o.Sentence(nil))
 	case c.app != nil && c.app.dropped:
@@ -383,7 +385,9 @@ func (m *Machine) orderResult(c *call) (bool, *Refusal) {
 	case o.Is(policy.OrderStop):
 		return m.isGoneEverywhere(c.app), nil
 	case o.Is(policy.OrderHalt):
-		return m.haltResult(c.app), nil
+		return m.haltResult(c.app)
+	case o.Is(policy.OrderUnhalt):
+		return m.membersResult(c)
 	case o.Is(policy.OrderDrain):
 		return m.drainResult(node.Name(o.Name), c)
 	}

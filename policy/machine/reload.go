@@ -114,7 +114,9 @@ func (m *Machine) renew(a *app) {
 	m.head(a).fitness.Reloaded(a.App)
 	a.fitness.DropProblem()
 	a.crashes.Reset()
-	m.forgetEnd(a)
+	if m.owns(a) { // otherwise it would start with the owner's old settings
+		m.forgetEnd(a)
+	}
 	a.attempt, a.restartAt = attempt{}, 0
 	if a.claim != nil {
 		a.claim.restart = 0

@@ -16,6 +16,7 @@ func (m *display) showApart(a *app, s *status.App) {
 	needed := m.withNeeded(a)
 	s.Needs = names(needed[:len(needed)-1])
 	s.Apart = m.isApart(a)
+	s.StoppedAlone = m.stoppedMember(a) != nil
 
 	cause := m.outCause(a)
 	isIdle := m.isIdleOrGone(a)

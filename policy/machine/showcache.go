@@ -73,7 +73,7 @@ func (c *statusCache) update(m *display) {
 			next.described[i] = m.reweigh(a, c.described[i], next.load)
 		}
 		next.timed = next.timed || dependsOnOtherApps(next.described[i])
-		if a.run != nil {
+		if a.run != nil && !a.run.idle {
 			next.instances = append(next.instances, a.App)
 		}
 		if next.described[i] != nil {

@@ -32,32 +32,33 @@ const (
 // App describes one app. While it does not run, Node is empty, unless its group runs on. Epoch is then its last epoch, and Since is the
 // time of the last change. StartType and From are the values passed to the app at its start.
 type App struct {
-	Name       policy.App         `json:"name"`
-	State      AppState           `json:"state"`
-	Node       node.Name          `json:"node"`
-	Epoch      policy.Epoch       `json:"epoch"`
-	StartType  policy.StartType   `json:"start_type"`
-	From       node.Name          `json:"from"`
-	Since      policy.Time        `json:"since"`
-	FailoverAt policy.Time        `json:"failover_at"` // during a failover with a finite failover timeout
-	TimeoutMS  *int64             `json:"timeout_ms"`  // nil: infinity, or a local app
-	Nodes      [][]node.Name      `json:"nodes"`       // in order of priority; empty: a local app
-	StartedOn  []node.Name        `json:"started_on"`
-	Permitted  map[node.Name]bool `json:"permitted"`            // has every node of Nodes
-	RunningOn  []node.Name        `json:"running_on,omitempty"` // only for a local app
-	DownOn     []node.Name        `json:"down_on,omitempty"`    // the nodes that should run a local app too, but don't
-	PID        int                `json:"pid,omitempty"`        // of the app's command, on Node
-	WaitingFor node.Name          `json:"waiting_for,omitempty"`
-	Next       node.Name          `json:"next,omitempty"`     // the node that has asked to take the app over
-	Together   []policy.App       `json:"together,omitempty"` // the app's group, in start order
-	Needs      []policy.App       `json:"needs,omitempty"`    // the members of its group without which it does not run
-	Apart      bool               `json:"apart,omitempty"`    // a stop leaves some of its group running
-	Follows    policy.App         `json:"follows,omitempty"`  // of a job: the app, or the first app of the group, on whose node it runs
-	After      []policy.App       `json:"after,omitempty"`    // these apps must run before this app starts
-	Error      string             `json:"error"`
-	Fault      fault.Fault        `json:"fault,omitempty"`      // the cause behind Error
-	Cause      Cause              `json:"cause"`                // why the app runs on its node, or does not run
-	Candidates []Candidate        `json:"candidates,omitempty"` // one per node of its list
+	Name         policy.App         `json:"name"`
+	State        AppState           `json:"state"`
+	Node         node.Name          `json:"node"`
+	Epoch        policy.Epoch       `json:"epoch"`
+	StartType    policy.StartType   `json:"start_type"`
+	From         node.Name          `json:"from"`
+	Since        policy.Time        `json:"since"`
+	FailoverAt   policy.Time        `json:"failover_at"` // during a failover with a finite failover timeout
+	TimeoutMS    *int64             `json:"timeout_ms"`  // nil: infinity, or a local app
+	Nodes        [][]node.Name      `json:"nodes"`       // in order of priority; empty: a local app
+	StartedOn    []node.Name        `json:"started_on"`
+	Permitted    map[node.Name]bool `json:"permitted"`            // has every node of Nodes
+	RunningOn    []node.Name        `json:"running_on,omitempty"` // only for a local app
+	DownOn       []node.Name        `json:"down_on,omitempty"`    // the nodes that should run a local app too, but don't
+	PID          int                `json:"pid,omitempty"`        // of the app's command, on Node
+	WaitingFor   node.Name          `json:"waiting_for,omitempty"`
+	Next         node.Name          `json:"next,omitempty"`          // the node that has asked to take the app over
+	Together     []policy.App       `json:"together,omitempty"`      // the app's group, in start order
+	Needs        []policy.App       `json:"needs,omitempty"`         // the members of its group without which it does not run
+	Apart        bool               `json:"apart,omitempty"`         // a stop leaves some of its group running
+	StoppedAlone bool               `json:"stopped_alone,omitempty"` // an operator has stopped it, or one that it needs, and not its group
+	Follows      policy.App         `json:"follows,omitempty"`       // of a job: the app, or the first app of the group, on whose node it runs
+	After        []policy.App       `json:"after,omitempty"`         // these apps must run before this app starts
+	Error        string             `json:"error"`
+	Fault        fault.Fault        `json:"fault,omitempty"`      // the cause behind Error
+	Cause        Cause              `json:"cause"`                // why the app runs on its node, or does not run
+	Candidates   []Candidate        `json:"candidates,omitempty"` // one per node of its list
 
 	WaitEnds policy.Time `json:"wait_ends,omitempty"` // the latest end of a wait for an old copy, if too few witnesses are up to end it early
 

@@ -50,7 +50,7 @@ apps:
 	says("standbys: node2@lxw", "start", "web")
 	bothAre(status.AppRunning, "node1@lxw")
 	says("worker runs on node1@lxw", "start", "worker")
-	says("start in this order: vip, web", "why", "web")
+	says("each starts after those that it needs: vip, web", "why", "web")
 	says("taken over", "takeover", "web", "--to", "node2@lxw")
 	bothAre(status.AppRunning, "node2@lxw")
 	second.Kill()

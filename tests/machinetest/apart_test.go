@@ -12,6 +12,7 @@ import (
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/policy/trouble"
+	"github.com/regent/regent/policy/trouble/fault"
 )
 
 // bootEstate runs a group in which git needs db. The proxy needs nothing, and takes longest to start.
@@ -295,4 +296,44 @@ func TestANodeWithAnOldMirrorStartsNoStoppedMember(t *testing.T) {
 		g.failWithTrace("db has started")
 	}
 	g.wantTraced("n2 START proxy")
+}
+
+func TestAStartOfOneMemberLetsNoGroupMove(t *testing.T) {
+	g := bootEstate(t)
+	for _, n := range g.nodes {
+		n.failing = []policy.App{"git"}
+	}
+	g.node("n1").crash("git", false)
+	g.run(2 * time.Minute)
+	g.steps = nil
+	g.order("n1", everywhere(machine.VerbStart, "git"), "git: boom")
+	g.run(time.Minute)
+	g.wantSteps("")
+}
+
+func TestWrongDataOfAStoppedMemberStopsNoOther(t *testing.T) {
+	g := bootEstate(t)
+	g.order("n2", stopMember("git"), "ok")
+	g.wantSteps("-git@n1")
+	n := g.node("n1")
+	n.call(everywhere(machine.VerbStart, "git"))
+	g.run(500 * time.Millisecond)
+	id := n.runOf("git")
+	n.runs[id].gone = true
+	n.step(machine.StartFailed{Run: id, WrongData: true, Fault: fault.WrongData, Reason: "it is empty"})
+	g.wantSteps("")
+	g.wantStates("running backoff running", trouble.AppDown)
+}
+
+func TestAStartForApplyKeepsTheStopOfAMember(t *testing.T) {
+	g := bootEstate(t)
+	g.order("n2", stopMember("db"), "ok")
+	g.order("n2", everywhere(machine.VerbStop, "db"), "ok")
+	if d := g.document("n3"); !d.FindApp("git").StoppedAlone || d.FindApp("proxy").StoppedAlone {
+		t.Error("the status does not say which members stay stopped")
+	}
+	start := everywhere(machine.VerbStart, "git")
+	start.KeepStops = true
+	g.order("n2", start, "ok")
+	g.wantSteps("-git@n1 -db@n1 -proxy@n1 +proxy@n1")
 }

@@ -28,6 +28,7 @@ type owner struct {
 
 	runs   atomic.Bool // an instance has the directories
 	job    atomic.Bool
+	still  atomic.Bool            // see TakeStill
 	remote atomic.Bool            // a directory is on a file system that other machines can mount at the same time
 	lacks  atomic.Pointer[string] // of a job: the Dir.Name that its last run has not created
 	pins   sync.Map               // Dir.Name → *os.File: the stamped directories of the instance, so that the owner notices if one is moved away
@@ -201,7 +202,7 @@ func (o *owner) repin(dir *opened) {
 	if old, ok := o.pins.Swap(dir.Name, pin); ok {
 		_ = old.(*os.File).Close()
 	}
-	if !o.runs.Load() { // between the runs of a job, or after a disk has hung
+	if !o.runs.Load() || o.still.Load() { // no program runs, as between the runs of a job, or after a disk has hung
 		o.unpin()
 	}
 }
@@ -240,7 +241,7 @@ func (o *owner) keepStamping(ctx context.Context, i *run.Instance, dirs []Dir) {
 		}
 		isProven := time.Since(started) > provenAfter
 		err := o.inTurn(ctx, func(ctx context.Context) error {
-			if isProven {
+			if isProven && !o.still.Load() {
 				o.keepStart()
 			}
 			return o.refresh(ctx, dirs, running)
@@ -303,7 +304,7 @@ func (o *owner) refresh(ctx context.Context, dirs []Dir, why occasion) error {
 
 func (o *owner) record(ctx context.Context, why occasion) error {
 	stored, err := o.read(ctx, o.app)
-	if err != nil || why != running && stored.Accepted != "" {
+	if err != nil || (why != running || o.still.Load()) && stored.Accepted != "" {
 		return err
 	}
 	return o.save(ctx, stored)
@@ -335,7 +336,7 @@ func (o *owner) renew(ctx context.Context, dir *opened, h held, due bool, why oc
 	switch {
 	case dir.Unreadable != "":
 		return fmt.Errorf("can't read %s: %s", dir.Name, dir.Unreadable)
-	case why == idle && (!intact || emptied), intact && !due && !emptied, last.Empty && dir.IsBlank() && !due:
+	case (why == idle || o.still.Load()) && (!intact || emptied), intact && !due && !emptied, last.Empty && dir.IsBlank() && !due:
 	case !intact && gone && (dir.Mount || !h.Empty):
 		return fmt.Errorf("%s is gone, has been replaced, or is no longer on the file system on which the app has started", dir.Name)
 	default:

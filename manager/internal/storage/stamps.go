@@ -94,6 +94,16 @@ func (r refusal) Unwrap() error      { return r.error }
 // Take judges and stamps the directories before a start, and stamps them again until release is called.
 // The caller must call release, if there is one, also after an error.
 func (st *Stamper) Take(i *run.Instance, s run.Start, dirs []Dir) (release func() error, _ error) {
+	return st.take(i, s, dirs, false)
+}
+
+// TakeStill is like Take, for an instance that runs no program. Whoever changes the directories now is not the app.
+// So a directory that somebody empties or replaces gets no new stamp, and no standby copies that.
+func (st *Stamper) TakeStill(i *run.Instance, s run.Start, dirs []Dir) (release func() error, _ error) {
+	return st.take(i, s, dirs, true)
+}
+
+func (st *Stamper) take(i *run.Instance, s run.Start, dirs []Dir, isStill bool) (release func() error, _ error) {
 	if why := st.WhyNotUnnamed(s.App, len(dirs)); why != "" && s.Session != "" && !slices.ContainsFunc(dirs, func(d Dir) bool { return !d.Mount }) {
 		return nil, refusal{fault.WrongData.Mark(errors.New(why))}
 	}
@@ -107,6 +117,7 @@ func (st *Stamper) Take(i *run.Instance, s run.Start, dirs []Dir) (release func(
 	found, _ := st.owners.LoadOrStore(s.App, &owner{Stamper: st, app: s.App, turn: make(chan struct{}, 1)})
 	o := found.(*owner)
 	o.runs.Store(true)
+	o.still.Store(isStill)
 	o.job.Store(!s.Due.IsZero())
 	if err := o.inTurn(i.Ending(), func(ctx context.Context) error { return o.begin(ctx, s.Epoch, dirs) }); err != nil {
 		return sync.OnceValue(func() error { o.release(i, dirs, false); return nil }), refusal{err}

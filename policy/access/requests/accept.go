@@ -8,12 +8,15 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// WhyNotAccept says why the data of a node can't be accepted now, or returns "". A job may have an owner whose runs are refused.
+// WhyNotAccept says why the data of a node can't be accepted now, or returns "". A job may have an owner whose runs are refused,
+// and so may a member whose group runs on.
 func WhyNotAccept(a *status.App, n node.Name) string {
 	switch {
 	case !slices.Contains(slices.Concat(a.Nodes...), n):
 		return fmt.Sprintf("%s is not in the list of %s", n, a.Name)
-	case a.Node == n && a.Job == nil:
+	case a.IsOut() && a.Node != n:
+		return fmt.Sprintf("the group of %s is on %s. To give the data there up, run first: regent stop %[1]s --group", a.Name, a.Node)
+	case a.Node == n && a.Job == nil && !a.IsOut():
 		return fmt.Sprintf("%s is %s on %s, so that data is the current one already", a.Name, a.State, n)
 	case a.Node != "" && a.Node != n:
 		return fmt.Sprintf("%s is %s on %s, with its current data. To give that data up, run first: regent stop %[1]s", a.Name, a.State, a.Node)

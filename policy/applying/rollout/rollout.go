@@ -57,6 +57,8 @@ type Start struct {
 	Home    node.Name    // the best node, if the unit runs there now
 	Resumes bool         // a service is down from an earlier step until this one
 	Place   Place
+
+	KeepStops bool // an operator has stopped a member alone. A node of 0.6.0 would refuse that word, but then there is none
 }
 
 // Move takes an app from a node that is no longer in its list.

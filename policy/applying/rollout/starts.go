@@ -76,7 +76,7 @@ func (p *planner) start(app policy.App) (obstacle string) {
 			return obstacle
 		}
 	}
-	s := Start{App: head, Group: starting}
+	s := Start{App: head, Group: starting, KeepStops: len(starting) < len(group)}
 	if o := p.status(head).Order; o.Is(policy.OrderStart) && o.Member == "" {
 		s.Type = o.Type
 	}
@@ -92,11 +92,8 @@ func (p *planner) start(app policy.App) (obstacle string) {
 	return ""
 }
 
-// staysOut reports whether an operator has stopped this member of a group, while the rest runs. That stop outlasts the plan.
-func (p *planner) staysOut(app policy.App) bool {
-	a := p.status(app)
-	return a.IsOut() && a.Order.Is(policy.OrderStop)
-}
+// staysOut reports whether an operator has stopped this member of a group alone. That stop outlasts the plan.
+func (p *planner) staysOut(app policy.App) bool { return p.status(app).StoppedAlone }
 
 // needsStart reports whether an app would not run without a start.
 func (p *planner) needsStart(app policy.App) bool {
@@ -113,7 +110,7 @@ func (p *planner) obstacle(app policy.App) string {
 	best, serving := p.best(app), p.serving(app)
 	unlisted := p.where(func(n Node) bool { return n.runsUnitOf(app) && !p.isFor(n, app) })
 	switch {
-	case !a.ShouldRun() && !neverStarted(a) && !stoppedByPlan(a):
+	case !a.ShouldRun() && !neverStarted(a) && !stoppedByPlan(a), a.StoppedAlone:
 		return fmt.Sprintf("%s was stopped, or has ended. To start it, run: regent start %[1]s", app)
 	case slices.Contains(p.Waiting, app):
 		return fmt.Sprintf("%s needs a restart of the nodes", app)

@@ -134,7 +134,7 @@ func (p *planner) planReloads() {
 func (p *planner) planMoves() {
 	for _, s := range p.wanted {
 		a := p.status(s.App)
-		if a.Node == "" || !a.ShouldRun() || applying.Service(p.wanted, s.App)[0] != s.App || slices.Contains(p.interrupted, s.App) {
+		if a.Node == "" || !a.ShouldRun() && !a.IsOut() || applying.Service(p.wanted, s.App)[0] != s.App || slices.Contains(p.interrupted, s.App) {
 			continue
 		}
 		to := cmp.Or(slices.DeleteFunc(p.hosts(s.App), func(n node.Name) bool { return !standsBy(a, n) })...)

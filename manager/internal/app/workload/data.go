@@ -50,16 +50,21 @@ func (d data) Take(h Host, i *run.Instance, s run.Start) (func() error, error) {
 	if h.Stamps == nil {
 		return nil, nil
 	}
-	if err := d.checkProject(i.Ending()); err != nil {
+	if err := d.checkBeforeStamps(h, i, s); err != nil {
 		return nil, err
-	}
-	if len(d.Data) > 0 && !h.Stamps.IsLastOwner(s.App) {
-		if err := d.checkStart(i.Ending()); err != nil {
-			return nil, err
-		}
 	}
 	d.Runs = true
 	return h.Stamps.Take(i, s, d.stamped())
+}
+
+func (d data) checkBeforeStamps(h Host, i *run.Instance, s run.Start) error {
+	if err := d.checkProject(i.Ending()); err != nil {
+		return err
+	}
+	if len(d.Data) > 0 && !h.Stamps.IsLastOwner(s.App) {
+		return d.checkStart(i.Ending())
+	}
+	return nil
 }
 
 // checkStart comes before the stamps of a new owner. A node that can't run the app must not outdate the data of one that can.

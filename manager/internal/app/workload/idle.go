@@ -34,12 +34,16 @@ func (s idleSite) Arrange(i *run.Instance, start run.Start) (func() error, error
 
 type idleData struct{ data }
 
-// Take stamps all directories or none, because the record would forget the others. A disk may not be mounted now.
+// Take stamps only data that regent copies. It stamps all directories or none, because the record would forget the others.
+// A disk is not mounted now.
 func (d idleData) Take(h Host, i *run.Instance, s run.Start) (func() error, error) {
-	dirs := d.stamped()
-	needsMount := func(dir storage.Dir) bool { return dir.Mount || dir.Late }
-	if h.Stamps == nil || len(dirs) == 0 || slices.ContainsFunc(dirs, needsMount) {
+	needsMount := func(dir storage.Dir) bool { return dir.Mount }
+	if h.Stamps == nil || d.CopyEvery == 0 || slices.ContainsFunc(d.stamped(), needsMount) {
 		return nil, nil
 	}
-	return h.Stamps.Take(i, s, dirs)
+	if err := d.checkBeforeStamps(h, i, s); err != nil {
+		return nil, err
+	}
+	d.Runs = true
+	return h.Stamps.TakeStill(i, s, d.stamped())
 }

@@ -23,6 +23,7 @@ type run struct {
 	epoch       policy.Epoch
 	knobs       *AppKnobs
 	givenUp     node.Name
+	idle        bool // it runs no program; see apart.go
 	wrongData   bool // the start has refused the directory
 	up          bool
 	killed      bool
@@ -71,6 +72,11 @@ func (w *World) startApp(a *simNode, act machine.StartApp) {
 	} else {
 		w.switcherStarts(r)
 	}
+	if r.idle = act.Idle; r.idle {
+		r.knobs = idleKnobs(r.knobs)
+		w.Stats.IdleStarts++
+	}
+	w.checkHalt(r)
 	if act.HoldCleanup && a.lease.Cleanup > 0 {
 		r.cleanup = cleanupHeld
 	}
@@ -98,7 +104,7 @@ func (w *World) exec(r *run) {
 	r.hasChildren = w.apps.happens(r.knobs.Children)
 	d := w.apps.upTo(min(r.knobs.StartMax, w.round.startMax))
 	if w.round.faults && w.apps.happens(r.knobs.FailStart) {
-		if r.id%2 == 0 && r.knobs != &switcherKnobs { // the instance never becomes ready
+		if r.id%2 == 0 && r.knobs != &switcherKnobs && !r.idle { // the instance never becomes ready
 			d = time.Hour
 			w.tell(r.node, 0, machine.Checked{Run: r.run, Condition: policy.Condition{Check: "not ready"}})
 		}
@@ -171,7 +177,10 @@ func (w *World) runUp(r *run) {
 	if mean := r.knobs.CrashMean; mean > 0 && w.round.faults {
 		w.plan(r, w.apps.mean(mean), pick(w.apps, endCrashed, endCrashed, endExited))
 	}
-	w.tell(r.node, 0, machine.Started{Run: r.run, Freezable: r.id%16 != 0})
+	if r.app == w.broken && !r.idle {
+		w.plan(r, w.needs.upTo(100*time.Millisecond), endCrashed)
+	}
+	w.tell(r.node, 0, machine.Started{Run: r.run, Freezable: r.id%16 != 0 || r.idle})
 }
 
 // runGone handles the end of an instance's last process. If the instance was frozen and never executed
@@ -201,7 +210,7 @@ func (w *World) runGone(r *run) {
 	w.findState(r)
 	wd := a.warden
 	w.tellWarden(wd, func() { wd.proof.Remove(r.id) })
-	if !r.local() && w.cleanupFails(a, r.app) {
+	if !r.local() && !r.idle && w.cleanupFails(a, r.app) {
 		w.tell(a, 0, machine.CleanupFailed{Run: r.run, Error: a.unclean[r.app]})
 		w.noteBlock(r)
 	}
@@ -279,7 +288,7 @@ func (w *World) killApp(a *simNode, id machine.InstanceID) {
 	}
 	r.killed = true
 	w.plan(r, min(w.killTime(r), r.left(w.now)), endKilled)
-	if a.lease.Cleanup > 0 && r.ice == notOnIce {
+	if a.lease.Cleanup > 0 && r.ice == notOnIce && !r.idle {
 		w.tell(a, a.lease.Kill/4, machine.CleanupBegun{Run: id})
 		w.tell(a, a.lease.Kill/2, machine.CleanupDetached{Run: id})
 	}

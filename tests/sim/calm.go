@@ -70,6 +70,10 @@ func (w *World) rest() {
 	}
 	w.Stats.Calm++
 	w.quiet(how)
+	if w.check.Err() == nil && w.Knobs.Apart && how == restStart && w.needs.happens(0.6) {
+		w.disturbMember()
+		return
+	}
 	if w.check.Err() == nil && w.Knobs.Kept && w.data.happens(0.7) {
 		w.moveAtRest(how)
 		return
@@ -187,6 +191,9 @@ func (w *World) boundOfAll() time.Duration {
 func (w *World) settle(how rest) {
 	began, behind := w.now, w.anyBehind()
 	w.waitForRest(how)
+	if how == restStart && w.Knobs.Apart && w.bringBack() {
+		w.waitForRest(how)
+	}
 	if how == restStart && behind || w.overtaken(how, began) {
 		neededWasStopped := slices.ContainsFunc(w.Knobs.Specs, w.needsStoppedApp)
 		if w.instructAgain(how); how == restStart && neededWasStopped { // a start is refused until the needed app is started
@@ -258,7 +265,7 @@ func (w *World) overtaken(how rest, began Time) bool {
 func (w *World) waitForRest(how rest) {
 	began, healed := w.now, w.now
 	for w.check.Err() == nil && w.now-healed <= w.boundOfAll() {
-		if w.instruct(how) {
+		if w.instruct(how) || w.hasSetback() {
 			healed = w.now
 		}
 		if healed-began > time.Hour {
@@ -338,6 +345,9 @@ func (w *World) unsettled(how rest) string {
 }
 
 func (w *World) unsettledApp(how rest, i int, app policy.App) string {
+	if why := w.wrongIdleness(app); why != "" {
+		return why
+	}
 	if w.Knobs.isJob(app) {
 		return w.strayJob(how, i)
 	}

@@ -259,7 +259,7 @@ func (w *World) keepStamping(a *simNode, d *dataset) {
 // writeData makes one acknowledged write.
 func (w *World) writeData(r *run) {
 	d := w.datasets[r.app]
-	if d == nil || d.writer != r || !r.up {
+	if d == nil || d.writer != r || !r.up || r.idle {
 		return
 	}
 	w.Stats.DataWrites++

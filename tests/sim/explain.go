@@ -42,7 +42,9 @@ func (w *World) wrongExplanation(how rest) string {
 				continue // see checkSwitcher
 			}
 			why := wrongAboutFollower(&said, &head)
-			if w.Knobs.head(i) == i {
+			if w.hasMemberOut(said.Name) {
+				why = w.wrongAboutMember(&said)
+			} else if w.Knobs.head(i) == i {
 				head, why = said, w.contradicts(&said, runs[said.Name], w.standing(how, i), i)
 			}
 			if why != "" {

@@ -150,6 +150,9 @@ func (w *World) begin(r round) {
 	if w.Knobs.Copies {
 		w.beginDataFaults()
 	}
+	if w.Knobs.Apart && w.needs.happens(0.7) {
+		w.haltNowAndThen(r.number, w.needs.scale(2*time.Second, time.Minute))
+	}
 	if w.Knobs.Rehearsals {
 		w.rehearseNowAndThen(r.number, w.rehearsals.scale(5*time.Second, 2*time.Minute))
 	}

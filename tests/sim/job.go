@@ -38,10 +38,11 @@ func (w *World) checkHarm(e audit.Event) {
 	}
 }
 
-// checkJobStart checks that the whole service is up on the node that starts the job.
+// checkJobStart checks that all that a job needs is up on the node that starts the job.
 func (w *World) checkJobStart(job *run) {
 	for _, s := range w.Knobs.Specs[:w.Knobs.Together-1] {
-		if !slices.ContainsFunc(w.allRuns(), func(r *run) bool { return r.app == s.App && r.pid == job.pid && r.up }) && !w.hasJustEnded(job.node, s.App) {
+		serves := func(r *run) bool { return r.app == s.App && r.pid == job.pid && r.up && !r.idle }
+		if w.Knobs.needs(job.app, s.App) && !slices.ContainsFunc(w.allRuns(), serves) && !w.hasJustEnded(job.node, s.App) {
 			w.check.Fail("J2", "%s starts although %s is not up", job.app, s.App)
 		}
 	}
@@ -67,7 +68,7 @@ func (w *World) hasFitData(job policy.App) bool {
 func (w *World) strayJob(how rest, i int) string {
 	app, k := w.Knobs.Specs[i].App, w.Knobs
 	runs := slices.ContainsFunc(w.allRuns(), func(r *run) bool { return r.app == app })
-	if why := w.apart(app); why != "" && (runs || how == restStart && w.hasFitData(app) && k.Apps[i].FailStart == 0 && k.Apps[i].CrashMean == 0) {
+	if why := w.apart(app); why != "" && (runs || how == restStart && !w.isOut(app) && w.hasFitData(app) && k.Apps[i].FailStart == 0 && k.Apps[i].CrashMean == 0) {
 		return fmt.Sprint("the job: ", why)
 	}
 	return ""

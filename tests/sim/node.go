@@ -181,6 +181,7 @@ func (w *World) appConfigs(a *simNode, files *policy.SpecRecord) []machine.AppCo
 			CrashLoopGiven: k.CrashLoopGiven,
 			StartLimit:     k.startLimit(),
 			After:          w.Knobs.after(i),
+			Needs:          w.Knobs.needsOf(s.App),
 			Freeze:         policy.Freeze{Limit: k.Freeze},
 		})
 	}

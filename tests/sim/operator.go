@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/regent/regent/policy"
@@ -24,6 +25,7 @@ func (w *World) randomOrder() {
 		cmd.Cluster = c.happens(0.7)
 	case machine.VerbStop:
 		cmd.Cluster = true
+		cmd.Member = w.Knobs.Apart && slices.Contains(w.Knobs.members(), cmd.App) && w.needs.happens(0.8)
 		w.everStopped[w.Knobs.headOf(cmd.App)] = true
 	case machine.VerbDrain, machine.VerbUndrain:
 		cmd.App, cmd.Node, cmd.Force = "", pick(c, w.nodes...).name, c.happens(0.2)
@@ -42,6 +44,7 @@ func (w *World) randomOrder() {
 func (w *World) noteConfirmed(c call, r machine.Reply) {
 	if c.verb == machine.VerbStop && c.inCluster && r.Err == nil {
 		w.confirmed[fmt.Sprint(r.ID)] = true
+		w.checkHalted()
 	}
 }
 

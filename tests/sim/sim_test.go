@@ -31,12 +31,16 @@ var (
 	flagRehearse = flag.Bool("rehearse", false, "TestSim and TestSeed: operators also rehearse apps")
 	flagSettings = flag.Bool("settings", false, "TestSim and TestSeed: the settings of the nodes differ at times, and get typos")
 	flagStranded = flag.Bool("stranded", false, "TestSim and TestSeed: apps make state that nobody copies")
+	flagApart    = flag.Bool("apart", false, "TestSim and TestSeed: the members of a group need only some of one another, and stop alone")
 	flagCopies   = flag.Bool("copies", false, "TestSim and TestSeed: the apps write data, and the standbys copy it")
 	flagKept     = flag.Bool("kept", false, "TestSim and TestSeed: like -copies, but regent keeps the copies in all seeds, not only in some")
 )
 
 // knobsByFlags is NewKnobs with the settings that no seed selects.
 func knobsByFlags(seed uint64) *Knobs {
+	if *flagApart {
+		return withNeeds(seed)
+	}
 	if *flagStranded {
 		return withStrandedState(seed)
 	}
@@ -113,7 +117,7 @@ func TestSim(t *testing.T) {
 	took := time.Since(began)
 	t.Logf("%d simulations, %.0f simulated hours in %.1f s: %.1f h/s, %d CPUs", s.simulations, s.hours, took.Seconds(), s.hours/took.Seconds(), runtime.GOMAXPROCS(0))
 	t.Logf("%+v", s.stats)
-	if s.simulations > 60 && !*flagCopies && !*flagKept && !*flagSettings && !t.Failed() {
+	if s.simulations > 60 && !*flagCopies && !*flagKept && !*flagSettings && !*flagApart && !t.Failed() {
 		demandEvents(t, &s.stats)
 	}
 }
@@ -223,6 +227,8 @@ func failure(seed uint64, hours float64, knobs func(uint64) *Knobs) string {
 		flags = fmt.Sprintf(" -hours=%g", hours)
 	}
 	switch {
+	case k.Apart:
+		flags += " -apart"
 	case k.Stranded:
 		flags += " -stranded"
 	case k.Settings:

@@ -38,6 +38,7 @@ type tooth struct {
 	kept      bool // and regent keeps the copies
 	settings  bool // the simulation has settings that differ
 	stranded  bool // the simulation has state that nobody copies
+	apart     bool // the simulation has members that stop alone
 }
 
 // edit replaces the only occurrence of edit.old with edit.new. The file's path is relative to the
@@ -62,7 +63,7 @@ func TestTeeth(t *testing.T) {
 		t.Skip("takes minutes: make teeth")
 	}
 	parallel := make(chan struct{}, min(2, runtime.GOMAXPROCS(0)))
-	for _, tt := range slices.Concat(teeth, witnessTeeth, freezeTeeth, packageTeeth, voterTeeth, singletonTeeth, slewTeeth, jobTeeth, reachTeeth, dataTeeth, keptTeeth, rehearsalTeeth, settingsTeeth, passOverTeeth, strandedTeeth) {
+	for _, tt := range slices.Concat(teeth, witnessTeeth, freezeTeeth, packageTeeth, voterTeeth, singletonTeeth, slewTeeth, jobTeeth, reachTeeth, dataTeeth, keptTeeth, rehearsalTeeth, settingsTeeth, passOverTeeth, strandedTeeth, apartTeeth) {
 		if !strings.Contains(tt.name, *flagToothRun) {
 			continue
 		}
@@ -81,7 +82,7 @@ func TestTeeth(t *testing.T) {
 
 // TestTeethFit checks that each edit still matches exactly one place in the source, and that the named tests exist.
 func TestTeethFit(t *testing.T) {
-	for _, tt := range slices.Concat(teeth, witnessTeeth, freezeTeeth, packageTeeth, voterTeeth, singletonTeeth, slewTeeth, jobTeeth, reachTeeth, dataTeeth, keptTeeth, rehearsalTeeth, settingsTeeth, passOverTeeth, strandedTeeth) {
+	for _, tt := range slices.Concat(teeth, witnessTeeth, freezeTeeth, packageTeeth, voterTeeth, singletonTeeth, slewTeeth, jobTeeth, reachTeeth, dataTeeth, keptTeeth, rehearsalTeeth, settingsTeeth, passOverTeeth, strandedTeeth, apartTeeth) {
 		files, err := tt.apply("../..")
 		if err != nil {
 			t.Errorf("%s: %v", tt.name, err)
@@ -144,7 +145,7 @@ func (tt *tooth) search(t *testing.T, bin string, from int) {
 	t.Helper()
 	seeds, args := singletonSeeds, []string{"-test.run", "^TestSim$", "-test.v", "-test.timeout", "1h", fmt.Sprint("-from=", from)}
 	if !tt.singleton {
-		seeds, args = tt.skip+toothSeeds, append(args, fmt.Sprint("-hours=", toothHours), fmt.Sprint("-rehearse=", tt.rehearse), fmt.Sprint("-copies=", tt.copies), fmt.Sprint("-kept=", tt.kept), fmt.Sprint("-settings=", tt.settings), fmt.Sprint("-stranded=", tt.stranded))
+		seeds, args = tt.skip+toothSeeds, append(args, fmt.Sprint("-hours=", toothHours), fmt.Sprint("-rehearse=", tt.rehearse), fmt.Sprint("-copies=", tt.copies), fmt.Sprint("-kept=", tt.kept), fmt.Sprint("-settings=", tt.settings), fmt.Sprint("-stranded=", tt.stranded), fmt.Sprint("-apart=", tt.apart))
 	}
 	run := exec.CommandContext(t.Context(), bin, append(args, fmt.Sprint("-seeds=", seeds+1-from))...)
 	run.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=400")
@@ -269,7 +270,7 @@ var teeth = []tooth{
 		{inMachine + "run.go", " && m.turnToStop(a)", ""},
 	}},
 	{name: "a member restarts while later ones still run", by: `G1`, edits: []edit{
-		{inMachine + "together.go", " == nil && m.laterAreGone(a)", " == nil"},
+		{inMachine + "together.go", " == nil && m.dependantsAreGone(a)", " == nil"},
 	}},
 	{name: "no self-fence", by: `machine|I4`, also: `why|rest`, edits: []edit{
 		{inMachine + "storeloss.go", "func (m *Machine) fenceIfDue() {\n", "func (m *Machine) fenceIfDue() {\n\tif m.cfg.Self != \"\" {\n\t\treturn\n\t}\n"},

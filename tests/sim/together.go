@@ -46,21 +46,27 @@ func (k *Knobs) headOf(app policy.App) policy.App {
 	return app
 }
 
-// checkTurn checks the order within a group. An app must start after the earlier apps are up, and stop
-// after the later apps are gone.
+// checkTurn checks the order within a group. An app must start after those that it needs are up, and stop
+// after those that need it are gone.
 func (w *World) checkTurn(r *run, starts bool) {
-	group := slices.DeleteFunc(slices.Clone(w.Knobs.Specs[0].Together), w.Knobs.isJob)
-	if starts && w.Knobs.isJob(r.app) {
+	k := w.Knobs
+	switch {
+	case r.idle:
+		return
+	case starts && k.isJob(r.app):
 		w.checkJobStart(r)
+	case starts && k.Apart:
+		w.checkNeeded(r)
 	}
 	for _, other := range r.node.runs {
-		switch i, j := slices.Index(group, r.app), slices.Index(group, other.app); {
-		case i < 0 || j < 0 || other.pid != r.pid:
-		case starts && j < i && !other.up:
+		switch {
+		case k.isJob(r.app) || k.isJob(other.app) || other.pid != r.pid:
+		case starts && k.needs(r.app, other.app) && !other.up:
 			w.check.Fail("G1", "%s starts before %s is up", r.app, other.app)
-		case starts && j > i:
+		case other.idle || !k.needs(other.app, r.app):
+		case starts:
 			w.check.Fail("G1", "%s starts again before %s is gone", r.app, other.app)
-		case j > i:
+		default:
 			w.check.Fail("G1", "%s stops before %s is gone", r.app, other.app)
 		}
 	}
@@ -99,5 +105,5 @@ func (k *Knobs) after(i int) []policy.App {
 // awaits reports whether the i-th app can neither start nor move, because the app before it does not run.
 func (w *World) awaits(i int) bool {
 	needed := w.Knobs.after(i)
-	return needed != nil && !slices.ContainsFunc(w.allRuns(), func(r *run) bool { return r.app == needed[0] })
+	return needed != nil && w.programOf(needed[0]) == nil
 }

@@ -59,6 +59,10 @@ type World struct {
 	stranded     chance
 	judgedWrites map[string]bool // by the ID of the write; see checkStranded
 
+	needs    chance
+	lastStop map[policy.App]audit.Event // see checkReason
+	broken   policy.App                 // see breakMember
+
 	startsOf map[policy.App]int
 
 	writeBefore []int // for each write of an app, the one before it in the same directory
@@ -137,6 +141,7 @@ type Stats struct {
 	DataWrites, LostWrites, CompleteMoves, WrongData, Undone   int
 	KeptInstants, BlurredAhead                                 int
 	Fetched, SetAside, PlannedMoves, FailedMoves               int
+	IdleStarts, Disturbed                                      int
 
 	Losses [lossReasons]int
 }
@@ -168,6 +173,7 @@ func (s *Stats) all() []*int {
 		&s.Rehearsals, &s.Trials, &s.Returns,
 		&s.DataWrites, &s.LostWrites, &s.CompleteMoves, &s.WrongData, &s.Undone,
 		&s.KeptInstants, &s.BlurredAhead, &s.Fetched, &s.SetAside, &s.PlannedMoves, &s.FailedMoves,
+		&s.IdleStarts, &s.Disturbed,
 	}
 }
 
@@ -182,6 +188,7 @@ func New(seed uint64, k *Knobs) *World {
 		frosts: newChance(seed, streamFrosts), rehearsals: newChance(seed, streamRehearsals), leads: map[policy.App]*lead{}, asks: map[string]bool{},
 		settings: newChance(seed, streamSettings), askedBy: map[string]bool{},
 		stranded: newChance(seed, streamStranded), judgedWrites: map[string]bool{}, startsOf: map[policy.App]int{},
+		needs: newChance(seed, streamNeeds), lastStop: map[policy.App]audit.Event{},
 		processes: make([]process, 1), pidOf: map[policy.Nonce]checkers.PID{},
 		calls: map[machine.CallID]call{}, runs: map[uint64]*run{},
 		everStopped: map[policy.App]bool{}, confirmed: map[string]bool{}, blocks: map[policy.App]block{},
@@ -471,6 +478,7 @@ func (w *World) perform(a *simNode, act machine.Action) {
 	case machine.TookEffect: // simulated callers don't repeat their commands
 	case machine.Emit:
 		w.checkHarm(act.Event)
+		w.checkReason(act.Event)
 		w.emitted(a, act.Event)
 	case machine.ExitNode:
 		w.exited(a, act)

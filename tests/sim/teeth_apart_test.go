@@ -24,4 +24,7 @@ var apartTeeth = []tooth{
 	{name: "apart: a member stays idle after its start", by: "I5/I6: \\w+: N3|N5", apart: true, edits: []edit{
 		{inMachine + "apart.go", `case why == "" && a.run.idle:`, "case false:"},
 	}},
+	{name: "apart: a new owner trusts its old mirror", pkg: "tests/machinetest", by: "TestANodeWithAnOldMirrorStartsNoStoppedMember", edits: []edit{
+		{inMachine + "run.go", "case m.mayLackHalt(a):", "case false:"},
+	}},
 }

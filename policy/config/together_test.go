@@ -39,3 +39,29 @@ func TestWithAndAfter(t *testing.T) {
 		}
 	}
 }
+
+func TestWhatAMemberNeeds(t *testing.T) {
+	const disk = "mount: {device: LABEL=d, path: /srv/d}"
+	for apps, want := range map[string]string{
+		"{a: {with: [b]}, b: {with: [c]}, c: {}}":                    "[c b]",
+		"{a: {beside: [b]}, b: {with: [c]}, c: {}}":                  "[]",
+		"{a: {with: [c]}, A: {with: [c]}, c: {}}":                    "[c]",
+		"{a: {beside: [b], after: [b]}, b: {}}":                      "[b]",
+		"{a: {with: [c]}, A: {with: [c], " + disk + "}, c: {}}":      "[c A]",
+		"{a: {beside: [b]}, b: {" + disk + "}}":                      "[]",
+		"{a: {beside: [b], command: [/srv/d/x]}, b: {" + disk + "}}": "[b]",
+		"{a: {with: [b], beside: [b]}, b: {}}":                       "in with and in beside",
+		"{a: {beside: [b]}}":                                         "beside names b, but there is no such app",
+	} {
+		c, err := Load(func(string) ([]byte, error) {
+			return []byte("distributed: [{app: a, nodes: [n@h]}]\napps: " + apps), nil
+		}, "f")
+		got := fmt.Sprint(err)
+		if err == nil {
+			got = fmt.Sprint(c.Needs("a"))
+		}
+		if !strings.Contains(got, want) {
+			t.Errorf("%s: got %s, want %s", apps, got, want)
+		}
+	}
+}

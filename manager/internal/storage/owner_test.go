@@ -34,6 +34,21 @@ func TestACopyThatHasLostItsFilesIsRefused(t *testing.T) {
 	})
 }
 
+// An admin empties the directory of a stopped member, for a restore. That must not become the app's current data.
+func TestAnIdleInstanceStampsNoEmptiedDirectory(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		a, b := s.host("a@h"), s.host("b@h")
+		a.start()()
+		stop, err := a.restartWith(a.TakeStill)
+		s.check(err)
+		s.check(os.Remove(a.path + "/rows"))
+		tick()
+		stop()
+		b.copyFrom(a)
+		b.refuses("has only the stamp")
+	})
+}
+
 func TestAnAppMayEmptyItsDirectory(t *testing.T) {
 	inSite(t, func(t *testing.T, s *site) {
 		a, b := s.host("a@h"), s.host("b@h")

@@ -120,10 +120,12 @@ func (s *site) check(err error) {
 func (h *host) file() string { return filepath.Join(h.path, FileName("db")) }
 
 // restart starts the app in the site's latest epoch.
-func (h *host) restart() (stop func(), err error) {
+func (h *host) restart() (stop func(), err error) { return h.restartWith(h.Take) }
+
+func (h *host) restartWith(take func(*run.Instance, run.Start, []Dir) (func() error, error)) (stop func(), err error) {
 	taken := make(chan error)
 	i := run.Launch(time.Second, func(i *run.Instance) (run.Result, error) {
-		release, err := h.Take(i, run.Start{App: "db", Session: "s", Epoch: h.site.epoch}, h.dirs)
+		release, err := take(i, run.Start{App: "db", Session: "s", Epoch: h.site.epoch}, h.dirs)
 		if taken <- err; release != nil {
 			if err == nil {
 				<-i.Ending().Done()

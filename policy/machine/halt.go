@@ -162,8 +162,13 @@ func (m *facts) haltResult(a *app) (bool, *Refusal) {
 	if owner := m.reportOf(m.head(a), m.head(a).lastNode()); owner.Unable == status.StandingCleanup {
 		return true, &Refusal{RefuseBlocked, owner.Error}
 	}
-	runs := func(b *app) bool { return !m.isIdleOrGone(b) }
-	return !runs(a) && !slices.ContainsFunc(m.dependants(a), runs), nil
+	members := append([]*app{a}, m.dependants(a)...)
+	if slices.ContainsFunc(members, func(b *app) bool { return b.newer }) { // this node can't tell who runs it
+		return true, &Refusal{RefuseGivenUp, "the stop is stored, but the record was " + policy.ByNewer}
+	}
+	hasProgram := func(mb *member, ab *AppHeartbeat) bool { return mb.isUp() && ab.Run != 0 && !ab.Idle }
+	runs := func(b *app) bool { return !m.isIdleOrGone(b) || m.anyReport(b, hasProgram) } // a damaged record names no owner
+	return !slices.ContainsFunc(members, runs), nil
 }
 
 // membersResult continues the result of a start whose group runs. It waits for the members that were out.

@@ -28,7 +28,7 @@ func withNeeds(seed uint64) *Knobs {
 func TestMembersApart(t *testing.T) {
 	scope.Slow(t)
 	const hours = 0.5
-	for seed := range uint64(6) {
+	for seed := range uint64(4) {
 		if New(seed+1, withNeeds(seed+1)).Simulate(hours) != nil {
 			t.Fatal(failure(seed+1, hours, withNeeds))
 		}

@@ -6,7 +6,7 @@ var apartTeeth = []tooth{
 		{inMachine + "run.go", `case m.whyIdle(a) != "":`, `case m.whyIdle(a) != "" && c.progress != startNotBegun:`},
 	}},
 	{name: "apart: a stop is confirmed too early", by: "N1", apart: true, edits: []edit{
-		{inMachine + "order.go", "return m.haltResult(c.app), nil", "return true, nil"},
+		{inMachine + "order.go", "return m.haltResult(c.app)", "return true, nil"},
 	}},
 	{name: "apart: a start ignores the needs", by: "G1|J2", apart: true, edits: []edit{
 		{inMachine + "together.go", "ownsAll && m.missingMember(a) == nil && ", "ownsAll && "},

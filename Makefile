@@ -203,12 +203,14 @@ SINGLETON_DURATION ?= 2m
 REHEARSAL_DURATION ?= 2m
 SETTINGS_DURATION ?= 1m
 STRANDED_DURATION ?= 1m
+APART_DURATION ?= 2m
 COPIES_DURATION ?= 2m
 sim: ## a long simulation; a failure prints how to replay it
 	go test ./tests/sim -run 'TestSim$$' -v -count=1 -timeout 0 -duration=$(DURATION) -hours=$(HOURS) -seeds=$(SEEDS) -from=$(FROM)
 	go test ./tests/sim -run 'TestSim$$' -v -count=1 -timeout 0 -duration=$(REHEARSAL_DURATION) -hours=$(HOURS) -seeds=$(SEEDS) -from=$(FROM) -rehearse
 	go test ./tests/sim -run 'TestSim$$' -v -count=1 -timeout 0 -duration=$(SETTINGS_DURATION) -hours=$(HOURS) -seeds=$(SEEDS) -from=$(FROM) -settings
 	go test ./tests/sim -run 'TestSim$$' -v -count=1 -timeout 0 -duration=$(STRANDED_DURATION) -hours=$(HOURS) -seeds=$(SEEDS) -from=$(FROM) -stranded
+	go test ./tests/sim -run 'TestSim$$' -v -count=1 -timeout 0 -duration=$(APART_DURATION) -hours=$(HOURS) -seeds=$(SEEDS) -from=$(FROM) -apart
 	go test ./tests/sim -run 'TestSim$$' -v -count=1 -timeout 0 -duration=$(COPIES_DURATION) -hours=$(HOURS) -seeds=$(SEEDS) -from=$(FROM) -copies
 	go test ./tests/sim/singleton -v -count=1 -timeout 0 -duration=$(SINGLETON_DURATION) -seeds=$(SEEDS) -from=$(FROM)
 	go test ./tests/sim/schedule -v -count=1 -timeout 0 -years=100

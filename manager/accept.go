@@ -20,6 +20,9 @@ func (n *Node) acceptData(ctx context.Context, name policy.App) error {
 		return service.Errorf(service.CodeRefused, "%s", why)
 	}
 	group := rehearsal.Group(a)
+	if a.IsOut() { // the others keep their data, and an acceptance that no start uses would hold their copies up
+		group = []policy.App{name}
+	}
 	var members []policy.App
 	for _, member := range doc.Apps {
 		holdsBack := slices.Contains(group, member.Follows) && member.Candidate(n.Name()).Incomplete

@@ -167,7 +167,8 @@ func (m *facts) staysAfterFailure(a *app, e runEnd) bool {
 		return false
 	}
 	if e.wrongData {
-		return a.claim.hadData // then somebody has changed it here, and no other node can know better
+		// If it was right until the app was out, somebody has changed it here on purpose. Otherwise a disk may have failed.
+		return a.claim.hadData && (a.wasIdle || !m.hasUntriedNode(a))
 	}
 	return m.haltsAfter(a, e) || !m.hasUntriedNode(a)
 }

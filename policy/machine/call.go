@@ -81,12 +81,15 @@ func (m *Machine) begin(c *call) *Refusal {
 	if refusal, handled := m.commandJob(a, c); handled {
 		return refusal
 	}
-	if c.Verb == VerbStart && !c.AtBoot && !c.KeepStops && c.Type == "" && m.isOutAlone(a) && (c.Cluster || a.started) {
+	if c.Verb == VerbStart && !c.AtBoot && !c.KeepStops && m.isOutAlone(a) && (c.Cluster || a.started) {
 		if b := m.stoppedMember(a); c.By == "" && !c.Cluster && b != nil { // a program does not overrule an operator
 			return refuseStopped(b, m.haltOf(b))
 		}
-		m.commandUnhalt(a, c)
-		return nil
+		if c.Type == "" {
+			m.commandUnhalt(a, c)
+			return nil
+		}
+		c.Cluster = true // only the order of the whole group has a type
 	}
 	switch {
 	case c.Cluster && c.Verb == VerbStop && c.Member:

@@ -156,7 +156,7 @@ func (m *facts) isIdleOrGone(a *app) bool {
 
 // haltResult reports whether a member and those that need it have stopped. A failed cleanup stops their whole group.
 func (m *facts) haltResult(a *app) (bool, *Refusal) {
-	if m.unclean(a) != nil {
+	if m.unclean(a) != nil && m.head(a).lastNode() == m.cfg.Self {
 		return true, &Refusal{RefuseBlocked, m.unclean(a).blame(m.unclean(a).fitness.CleanupError())}
 	}
 	if owner := m.reportOf(m.head(a), m.head(a).lastNode()); owner.Unable == status.StandingCleanup {
@@ -169,6 +169,18 @@ func (m *facts) haltResult(a *app) (bool, *Refusal) {
 	hasProgram := func(mb *member, ab *AppHeartbeat) bool { return mb.isUp() && ab.Run != 0 && !ab.Idle }
 	runs := func(b *app) bool { return !m.isIdleOrGone(b) || m.anyReport(b, hasProgram) } // a damaged record names no owner
 	return !slices.ContainsFunc(members, runs), nil
+}
+
+// unhaltResult also ends the wait if the group has lost its node meanwhile, and gets no other.
+func (m *Machine) unhaltResult(c *call) (bool, *Refusal) {
+	switch head := m.head(c.app); {
+	case head.rec == nil || head.isStopped() || m.liveOwner(head) != "":
+	case m.failedEverywhere(head, c):
+		return true, &Refusal{RefuseFailed, head.rec.Error}
+	case !m.anyMayRun(head), m.awaitsReturn(head):
+		return true, refuse(RefuseNowhere, "%s is started, and runs as soon as a node can run it. See: regent why %[1]s", c.App)
+	}
+	return m.membersResult(c)
 }
 
 // membersResult continues the result of a start whose group runs. It waits for the members that were out.

@@ -106,6 +106,7 @@ func (m *Machine) commandJob(a *app, c *call) (refusal *Refusal, handled bool) {
 		return refuse(RefuseNotRunning, "%s is a job that follows %s, so it stands by wherever %[2]s does. To stop it on all nodes, run: regent stop %[1]s", a.App, head.App), true
 	case c.Verb == VerbStart && c.By == "" && !alone: // a program or a boot option may name only the job
 		c.App, c.Type = head.App, ""
+		c.KeepStops = true
 		if refusal = m.begin(c); refusal != nil && refusal.Kind == RefuseAlreadyStarted {
 			c.wasStandby, refusal = true, nil
 		}

@@ -387,7 +387,7 @@ func (m *Machine) orderResult(c *call) (bool, *Refusal) {
 	case o.Is(policy.OrderHalt):
 		return m.haltResult(c.app)
 	case o.Is(policy.OrderUnhalt):
-		return m.membersResult(c)
+		return m.unhaltResult(c)
 	case o.Is(policy.OrderDrain):
 		return m.drainResult(node.Name(o.Name), c)
 	}

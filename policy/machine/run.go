@@ -302,7 +302,7 @@ func (in Started) apply(m *Machine) {
 	a.run.up, a.run.pid, a.run.freezeBar = true, in.PID, in.bar()
 	a.run.ownAddress = in.OwnAddress
 	a.endFailover()
-	if a.claim != nil && a.claim.nonce == a.run.nonce {
+	if a.claim != nil && a.claim.nonce == a.run.nonce && (!a.run.idle || a.isKept()) { // otherwise an idle instance checks nothing
 		a.claim.hadData = true
 	}
 	if a.run.idle {

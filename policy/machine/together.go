@@ -100,6 +100,7 @@ func (m *facts) groupObstacle(a *app) (status.Standing, string) {
 func (m *Machine) commandFollower(a *app, c *call) *Refusal {
 	restartType := c.Type
 	c.App, c.Type = m.head(a).App, ""
+	c.KeepStops = true // the command does not name the head
 	refusal := m.begin(c)
 	switch {
 	case refusal != nil:

@@ -34,8 +34,9 @@ func inProduct(t *testing.T, visit func(f file, n ast.Node)) {
 }
 
 func TestFilesAreReplacedInOneWay(t *testing.T) {
+	renames := []string{"Rename", "Renameat", "Renameat2"}
 	inProduct(t, func(f file, n ast.Node) {
-		if s, ok := n.(*ast.SelectorExpr); ok && strings.HasPrefix(s.Sel.Name, "Rename") && types.ExprString(s.X) != "disk" && !slices.Contains(mayRename, f.path) {
+		if s, ok := n.(*ast.SelectorExpr); ok && slices.Contains(renames, s.Sel.Name) && types.ExprString(s.X) != "disk" && !slices.Contains(mayRename, f.path) {
 			t.Errorf("%s renames a file. Use disk.Write", f.path)
 		}
 	})

@@ -32,6 +32,7 @@ func failOverWhileN2Lacks(c *checked, lacks *bool) {
 	c.node("n2").snapshot()
 }
 
+// B-27
 func TestAFailoverIsNotFollowedByAMove(t *testing.T) {
 	for name, way := range map[string]struct {
 		change   func(*machine.AppConfig)

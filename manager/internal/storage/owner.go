@@ -107,6 +107,9 @@ func (o *owner) tryToBegin(ctx context.Context, epoch policy.Epoch, dirs []Dir) 
 		defer dir.close()
 		all, found = append(all, dir), append(found, dir.Found)
 	}
+	if i := slices.IndexFunc(all, (*opened).isEmptied); i >= 0 && o.still.Load() && stored.Accepted == "" {
+		return fmt.Errorf("%s has been emptied while the app does not run, so it gets no stamp", all[i].Name)
+	}
 	o.remote.Store(slices.ContainsFunc(all, (*opened).isRemote))
 	start := appdata.Start{Node: o.Self, Epoch: epoch, Above: o.Highest(o.app), Now: o.now(), NewID: uuid.NewString, Unstamped: interval(dirs)}
 	start.GivenUp = o.GivenUp(o.app)
@@ -160,6 +163,9 @@ func (o *owner) tryToBegin(ctx context.Context, epoch policy.Epoch, dirs []Dir) 
 	o.epoch = epoch
 	return nil
 }
+
+// isEmptied reports whether only the stamp is left of a directory that had files.
+func (d *opened) isEmptied() bool { return d.Empty && !d.IsBlank() && !d.Stamp.Bare && !d.Mount }
 
 // report leaves out the losses of an earlier attempt.
 func (o *owner) report(epoch policy.Epoch, losses []appdata.Loss) {

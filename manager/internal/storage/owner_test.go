@@ -44,6 +44,9 @@ func TestAnIdleInstanceStampsNoEmptiedDirectory(t *testing.T) {
 		s.check(os.Remove(a.path + "/rows"))
 		tick()
 		stop()
+		if _, err := a.restartWith(a.TakeStill); err == nil {
+			t.Error("the next idle instance has taken the directory")
+		}
 		b.copyFrom(a)
 		b.refuses("has only the stamp")
 	})

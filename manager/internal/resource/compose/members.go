@@ -143,7 +143,7 @@ func (ms *members) fail(m *member, e project.ContainerEnd, now time.Time) (proje
 		}
 		return own != its && s.MayBeAwaited(ms.Checks.StartTimeout)
 	})
-	return m.crashes.Count(e, ms.model.restartRule(m.Labels.Service), project.CrashLimit{ms.Restart.Max, ms.Restart.Within, ms.Restart.Backoff}, waits)
+	return m.crashes.Count(e, ms.model.restartRule(m.Labels.Service), project.CrashLimit{Max: ms.Restart.Max, Within: ms.Restart.Within, Backoff: ms.Restart.Backoff}, waits)
 }
 
 // stranded returns an error if somebody has restarted a service without those that live in its namespaces.

@@ -7,7 +7,6 @@ import (
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access/requests"
-	"github.com/regent/regent/policy/standby/rehearsal"
 )
 
 // acceptData lets the next start of an app's group use the data of this node.
@@ -19,10 +18,7 @@ func (n *Node) acceptData(ctx context.Context, name policy.App) error {
 	} else if why := requests.WhyNotAccept(a, n.Name()); why != "" {
 		return service.Errorf(service.CodeRefused, "%s", why)
 	}
-	group := rehearsal.Group(a)
-	if a.IsOut() { // the others keep their data, and an acceptance that no start uses would hold their copies up
-		group = []policy.App{name}
-	}
+	group := requests.AcceptedWith(a)
 	var members []policy.App
 	for _, member := range doc.Apps {
 		holdsBack := slices.Contains(group, member.Follows) && member.Candidate(n.Name()).Incomplete

@@ -189,7 +189,7 @@ Use it after you have restored a backup or replaced a disk, or if the last owner
 The command says what may be lost, and asks.
 
 The next start of the app is on that node. From then on, the data of all other nodes counts as old,
-until it has been copied again. For a group, the command covers all its apps.
+until it has been copied again. For a group, the command covers all its apps, unless the others run on.
 
 The app must not run on another node. A stopped app stays stopped.`,
 		Example: `  regent accept wiki --on regent@b`,

@@ -39,7 +39,7 @@ func (f *orderFlags) gives(verb string, cmd *cobra.Command) *cobra.Command {
 	if cmd.RunE == nil {
 		cmd.RunE = func(*cobra.Command, []string) error { return f.prepare(carryOut) }
 	}
-	if slices.Contains([]string{service.VerbStop, service.VerbRestart, service.VerbTakeover, service.VerbPermit}, verb) {
+	if slices.Contains([]string{service.VerbStop, service.VerbRestart, service.VerbTakeover, service.VerbPermit, service.VerbReset}, verb) {
 		cmd.Flags().BoolP("yes", "y", false, "don't ask if this also interrupts other apps")
 	}
 	f.bind(cmd)

@@ -32,14 +32,16 @@ func OthersText(d *status.Document, action Action) string {
 	if a == nil || a.Node == "" {
 		return ""
 	}
-	members, jobs, effect := a.Group(), followersOf(d, a), "moves"
+	members, jobs, effect := a.Group(), followersOf(d, a), "also moves"
 	switch actsThere := action.On == "" || action.On == a.Node; {
 	case action.Verb == "stop" && action.On == "" && !action.Group:
-		members, jobs, effect = reachOf(d, a), jobsInReach(d, a), "stops"
+		members, jobs, effect = reachOf(d, a), jobsInReach(d, a), "also stops"
 	case action.Verb == "stop" && actsThere:
-		effect = "stops"
+		effect = "also stops"
 	case action.Verb == "restart" && actsThere:
-		members, jobs, effect = reachOf(d, a), nil, "restarts"
+		members, jobs, effect = reachOf(d, a), nil, "also restarts"
+	case action.Verb == "reset" && hasFailedOnBetter(a):
+		effect = "may also move"
 	case action.Verb == "takeover", action.Verb == "permit" && !action.Permitted && action.Node == a.Node:
 	default:
 		return ""
@@ -51,5 +53,11 @@ func OthersText(d *status.Document, action Action) string {
 	if len(others) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("this also %s %s", effect, status.ListOf(others))
+	return fmt.Sprintf("this %s %s", effect, status.ListOf(others))
+}
+
+// hasFailedOnBetter reports whether only a failure keeps the app from a node that comes earlier in its list.
+func hasFailedOnBetter(a *status.App) bool {
+	owner := slices.IndexFunc(a.Candidates, func(c status.Candidate) bool { return c.Node == a.Node })
+	return slices.ContainsFunc(a.Candidates[:max(owner, 0)], func(c status.Candidate) bool { return c.Standing == status.StandingFailed })
 }

@@ -24,6 +24,7 @@ func TestACommandNamesTheOtherAppsThatItInterrupts(t *testing.T) {
 		{Verb: "takeover", App: "proxy"}:         "this also moves db, git, backup",
 		{Verb: "permit", App: "db", Node: "a@h"}: "this also moves git, proxy, backup",
 		{Verb: "start", App: "db"}:               "",
+		{Verb: "reset", App: "db"}:               "",
 	} {
 		if got := OthersText(d, action); got != want {
 			t.Errorf("%+v: got %q, want %q", action, got, want)

@@ -83,6 +83,8 @@ func (f *finder) outageWords(a *status.App) string {
 		return but + "a pause holds its failover"
 	case a.State == status.AppFailed:
 		return but + "it has failed"
+	case hasWrongData(a):
+		return but + fmt.Sprintf("its data on %s is refused", a.Node)
 	case a.State == status.AppBackoff:
 		return but + "it has crashed, and waits for its next attempt"
 	case a.Cause == status.CauseAwaitsData:

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/policy/trouble"
 )
@@ -17,6 +18,9 @@ func (f *finder) unableStandbys(a *status.App) {
 		kind = trouble.CandidateUnable
 	}
 	for _, s := range UnableStandbys(a) {
+		if f.repeatsFailure(a, s.Candidate) {
+			continue
+		}
 		if RepeatsRehearsal(s.Candidate) || copiesExplain(f.Document, a, s.Candidate) || f.stateExplains(a, s.Candidate) {
 			continue
 		}
@@ -32,6 +36,23 @@ func (f *finder) unableStandbys(a *status.App) {
 			})
 		}
 	}
+}
+
+// repeatsFailure reports whether an earlier member that runs has the same trouble. A node fails for a whole group.
+func (f *finder) repeatsFailure(a *status.App, c status.Candidate) bool {
+	earlier := a.Together[:max(slices.Index(a.Together, a.Name), 0)]
+	hasIt := func(name policy.App) bool {
+		b := f.FindApp(name)
+		return b != nil && b.State == status.AppRunning && b.Candidate(c.Node).Standing == status.StandingFailed
+	}
+	return a.Apart && c.Standing == status.StandingFailed && slices.ContainsFunc(earlier, hasIt)
+}
+
+// failsOverWithoutMember reports whether a node that has failed would run the app, while another member stays out.
+func (f *finder) failsOverWithoutMember(a *status.App) bool {
+	isOut := func(name policy.App) bool { return f.FindApp(name).IsOut() }
+	triesAgain := func(c status.Candidate) bool { return c.Standing == status.StandingFailed && c.Retry }
+	return slices.ContainsFunc(a.Together, isOut) && slices.ContainsFunc(a.Candidates, triesAgain)
 }
 
 // stateExplains reports whether a standby only lacks stranded state, for which the holder's remark has the cure.
@@ -88,7 +109,7 @@ func (f *finder) noFailover(a *status.App) {
 		t.Text = fmt.Sprintf("%s can't fail over, because %s does not run", a.Name, lacking[0])
 		t.Advice = toLearnMore(lacking[0])
 		f.add(t)
-	} else if len(a.Candidates) > 1 && len(UnableStandbys(a)) == len(a.Candidates)-1 {
+	} else if len(a.Candidates) > 1 && len(UnableStandbys(a)) == len(a.Candidates)-1 && !f.failsOverWithoutMember(a) {
 		t.Text = fmt.Sprintf("%s can't fail over, because no other node can run it", a.Name)
 		f.add(t)
 	}

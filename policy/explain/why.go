@@ -109,6 +109,8 @@ func explainNode(d *status.Document, a *status.App, c status.Candidate) WhyNode 
 	}
 	if a.State == status.AppBackoff && c.Standing == status.StandingRuns {
 		text = "starts it again after a delay"
+	} else if a.IsOut() && c.Standing == status.StandingRuns {
+		text = "runs the rest of its group"
 	}
 	if isReady(c) && c.Node != a.Node && isPortTaken(d, a, c.Node) {
 		text = portTakenWords
@@ -247,7 +249,7 @@ var causeWords = map[status.Cause]wording{
 	status.CauseHandOver:       {"{next} has asked for {app}, so the app moves there now", toWatch},
 	status.CauseLeaving:        {"{owner} can't run {app} any longer, so the app stops there", toWatch},
 	status.CauseRestarted:      {"{app} was stopped and started again: the old instance stops first", toWatch},
-	status.CauseGivenUp:        {"the app keeps failing, and no other node is left to try. So its group stays, and the node tries again after a pause", "Fix the cause, then run: regent start {app}"},
+	status.CauseGivenUp:        {"the app keeps failing, and no other node is left to try. So its group stays, and the node tries again after a pause", "Fix the cause, then run: regent reset {app}"},
 	status.CauseTogether:       {"the app runs on the same node as the other apps of its group", "To see the group, run: regent apps --json"},
 	status.CauseStarting:       {"the program of {app} is starting", "To see its output, run: regent logs {app} --follow"},
 	status.CauseFrozen:         {"{owner} has frozen {app}", toWatch},
@@ -302,6 +304,8 @@ func ruleOf(a *status.App, d *status.Document) string {
 		return fmt.Sprintf("no node of the list can run %s now, and %s is drained. Run: regent undrain %[2]s", a.Name, drained[0])
 	case a.Cause == status.CauseNobody && a.Fault == fault.NoData:
 		return status.OneLine(string(a.Name) + " " + a.Error)
+	case hasWrongData(a):
+		return fmt.Sprintf("%s can't start on the data that %s has. %s", a.Name, a.Node, toUseData(a))
 	case a.Cause == status.CauseHandOver && a.Next == "":
 		words = "a better node can run {app}, and asks for it soon. Other apps may have to finish their moves first"
 	case a.IsFailedSingleton():
@@ -344,6 +348,15 @@ func ruleOf(a *status.App, d *status.Document) string {
 		"{next}", cmp.Or(string(a.Next), "another node"),
 		"{awaited}", cmp.Or(string(a.WaitingFor), "another node"),
 	).Replace(words)
+}
+
+// hasWrongData reports whether a member's data is refused on the node where its group stays.
+func hasWrongData(a *status.App) bool {
+	return a.Cause == status.CauseGivenUp && a.Fault == fault.WrongData
+}
+
+func toUseData(a *status.App) string {
+	return fmt.Sprintf("Put the data back, then run: regent start %s. To use what is there, run: regent accept %[1]s --on %s", a.Name, a.Node)
 }
 
 var standingWords = map[status.Standing]wording{

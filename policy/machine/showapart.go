@@ -56,7 +56,9 @@ func (m *display) showOut(a, cause *app, s *status.App, isDown bool) {
 		return
 	}
 	s.State, s.Cause, s.Error, s.Fault, s.FailoverAt = state, why, text, "", 0
-	if text != "" {
+	if why == status.CauseGivenUp && m.setbackOf(cause).WrongData {
+		s.Fault = fault.WrongData
+	} else if text != "" {
 		s.Fault = fault.Other
 	}
 }

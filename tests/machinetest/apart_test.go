@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/access/requests"
 	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/status"
@@ -323,6 +324,34 @@ func TestWrongDataOfAStoppedMemberStopsNoOther(t *testing.T) {
 	n.step(machine.StartFailed{Run: id, WrongData: true, Fault: fault.WrongData, Reason: "it is empty"})
 	g.wantSteps("")
 	g.wantStates("running backoff running", trouble.AppDown)
+	d := new(g.document("n3"))
+	if why := explain.WhyOf(d, d.FindApp("git")).Rule; !strings.Contains(why, "regent accept git --on n1@h") {
+		t.Errorf("why says: %s", why)
+	}
+	if got := requests.AcceptedWith(d.FindApp("git")); !slices.Equal(got, []policy.App{"git"}) {
+		t.Errorf("an acceptance covers %v, although the others run on", got)
+	}
+}
+
+func TestTheFailuresOfAMemberAreNoneOfEachOther(t *testing.T) {
+	g := bootEstate(t)
+	for _, n := range g.nodes {
+		n.failing = []policy.App{"git"}
+	}
+	g.node("n1").crash("git", false)
+	g.run(25 * time.Second)
+	g.order("n2", stopMember("git"), "ok")
+	d := new(g.document("n1"))
+	var got []string
+	for _, found := range explain.Troubles(d) {
+		got = append(got, fmt.Sprint(found.Kind, " ", found.App, " ", found.Node))
+	}
+	if want := []string{"standby_unable db n1@h", "standby_unable db n2@h"}; !slices.Equal(got, want) {
+		t.Errorf("the troubles are %q, want %q", got, want)
+	}
+	if got := explain.OthersText(d, explain.Action{Verb: "reset", App: "git"}); got != "this may also move db, proxy" {
+		t.Errorf("a reset says: %s", got)
+	}
 }
 
 func TestAStartForApplyKeepsTheStopOfAMember(t *testing.T) {

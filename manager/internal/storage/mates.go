@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/regent/regent/internal/async"
@@ -89,7 +90,8 @@ func (a *attempt) awaitMates(ctx context.Context, at policy.Time) (appdata.Muste
 		}
 		muster := appdata.MusterFor(at, mates)
 		if muster == appdata.GiveUp || muster == appdata.AwaitMates && time.Since(activeAt) > idleMateMax {
-			return muster, fmt.Errorf("the group %v is copied as one, and another member has got no copy", a.data.Group)
+			lacking := slices.IndexFunc(mates, func(m appdata.Mate) bool { return appdata.MusterFor(at, []appdata.Mate{m}) == muster })
+			return muster, fmt.Errorf("its group is copied as one, and %s has got no copy", a.mates[lacking].app)
 		}
 		if muster != appdata.AwaitMates {
 			return muster, nil

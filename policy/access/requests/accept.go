@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
@@ -32,4 +33,13 @@ func WhyNotAccept(a *status.App, n node.Name) string {
 // also has it if the failure bars only one node, and no other is able.
 func isBlocked(a *status.App) bool {
 	return a.Cause == status.CauseCleanup && a.Fault.Blocks()
+}
+
+// AcceptedWith returns the members whose data an acceptance for the app covers. If its group runs on, that is the app alone:
+// an acceptance that no start uses would hold the copies of the others up.
+func AcceptedWith(a *status.App) []policy.App {
+	if a.IsOut() {
+		return []policy.App{a.Name}
+	}
+	return a.Group()
 }

@@ -27,7 +27,7 @@ func newConfigApply() *cobra.Command {
 It changes the settings that all nodes share. The command takes these keys from FILE:
   - "distributed" and "rules"
   - for each distributed app: "nodes", "failover_timeout", "takeover", "failback",
-    "on_crash_loop", "schedule", "start_phases", "start_type" and "with"
+    "on_crash_loop", "schedule", "start_phases", "start_type", "with" and "beside"
 Several files are merged. The command returns when every node that is up has the change.
 
 Running apps stay where they are. The new lists apply to the next start, failover or command,

@@ -20,13 +20,13 @@ var appKinds = []string{
 	"nodes: each, command: [x]",
 	"nodes: all",
 	"nodes: all, command: [x]",
-	"nodes: all, command: [x], beside: [db]",
 	"nodes: all, command: [x], with: [db], cleanup: [x], announce: [x], floating_ip: {address: 10.0.0.8/24}",
 	"nodes: all, command: [x], health: {http: 'https://localhost'}, ready: {http: 'https://localhost'}, eligible: {http: 'https://localhost'}",
 	"nodes: all, command: [x], data: /srv/web, copy_every: 10s",
 	"nodes: all, unit: web.service",
 	"nodes: all, compose: /srv/c.yaml, mount: {device: /dev/x, path: /srv}",
 	"nodes: all, command: [x], schedule: {cron: '@daily'}",
+	"nodes: all, command: [x], beside: [db]",
 }
 
 // samples returns values for a key. Most follow from its type.

@@ -19,7 +19,7 @@ var apartTeeth = []tooth{
 		{inMachine + "apart.go", "len(group) <= 1+len(m.dependants(a)) || ", ""},
 	}},
 	{name: "apart: the group keeps moving after a crash loop", by: "N4", apart: true, edits: []edit{
-		{inMachine + "apart.go", " || !m.hasUntriedNode(a)", ""},
+		{inMachine + "apart.go", "m.haltsAfter(a, e) || !m.hasUntriedNode(a)", "m.haltsAfter(a, e)"},
 	}},
 	{name: "apart: a member stays idle after its start", by: "I5/I6: \\w+: N3|N5", apart: true, edits: []edit{
 		{inMachine + "apart.go", `case why == "" && a.run.idle:`, "case false:"},

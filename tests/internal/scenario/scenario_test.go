@@ -50,6 +50,7 @@ var untold = map[string]string{
 	"A-62": "messages between nodes",
 	"B-18": "hidden nodes: policy/machine, policy/config",
 	"B-25": "hidden nodes: policy/machine",
+	"B-27": "only a check or old data lets a failover pass a node over, and Erlang has neither: tests/machinetest",
 }
 
 // TestEveryRuleHasAScenarioOrAnExemption checks that each rule of docs/dev/semantics.md has a scenario or an entry in

@@ -41,7 +41,7 @@ func mark(v reflect.Value, path string) {
 func TestOnlyPublicKeysKeepTheirMarker(t *testing.T) {
 	public := strings.Fields(`Rules Sync.Mandatory Sync.Optional Hosts Addresses.Client Addresses.Cluster Watchdog Servers Arbiter Cookies.File Cookies.Cluster
 		Specs.App Specs.Groups Specs.Takeover Specs.StartPhases.Name Specs.StartPhases.Of Specs.OnCrashLoop Specs.Failback.Window Specs.Rules Specs.Together
-		Apps.Name Apps.Unit Apps.FloatingIPs.Interface Apps.Mounts.Device Apps.Mounts.Path Apps.Mounts.Type Apps.Dir Apps.User Apps.Group Apps.Type Apps.Stop.Signal Apps.Included Apps.With Apps.After
+		Apps.Name Apps.Unit Apps.FloatingIPs.Interface Apps.Mounts.Device Apps.Mounts.Path Apps.Mounts.Type Apps.Dir Apps.User Apps.Group Apps.Type Apps.Stop.Signal Apps.Included Apps.With Apps.Beside Apps.After
 		NATS.CA NATS.Cert NATS.Key NATS.Creds NATS.NKey NATS.Domain NATS.InboxPrefix
 		Apps.Compose Apps.VolumeDir Apps.Data Apps.Disposable Apps.Schedule.Cron Apps.Schedule.Zone Specs.Schedule.Cron Specs.Schedule.Zone
 		Apps.Takeover Apps.Failback.Window Apps.OnCrashLoop Apps.StartPhases.Name Apps.StartPhases.Of

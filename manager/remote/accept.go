@@ -61,7 +61,7 @@ func lossText(doc *status.Document, a *status.App, on node.Name) (text string) {
 	}
 	for _, member := range doc.Apps {
 		copied := member.Candidate(on).Copy
-		inGroup := member.Name == a.Name || slices.Contains(a.Together, member.Name)
+		inGroup := slices.Contains(requests.AcceptedWith(a), member.Name)
 		if db := copied.Database.Kind; inGroup && db != "" && !copied.Instant && c.Incomplete {
 			text += status.OneLine(fmt.Sprintf("%s: %s", member.Name, trouble.MayNotOpen(db))) + ".\n"
 		}

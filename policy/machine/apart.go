@@ -120,7 +120,7 @@ type Setback struct {
 	Why   string      `json:"why,omitempty"`   // empty: there is none
 	Until policy.Time `json:"until,omitempty"` // the next try; only for display
 
-	WrongData bool `json:"wrong_data,omitempty"` // the member's data was refused; only for display
+	WrongData bool `json:"wrong_data,omitempty"` // the directory does not have the member's data; only for display
 }
 
 // setback is the owner's side of a Setback.
@@ -199,7 +199,7 @@ func (m *Machine) endAlone(a *app, c *claim, e runEnd) bool {
 	}
 	a.pause = min(max(2*a.pause, fitness.FirstPause), setbackPauseMax)
 	a.tryAt = m.now.Add(a.pause)
-	a.Setback = Setback{Why: cmp.Or(e.text(), "it has failed"), Until: m.cfg.Wall().Add(a.pause), WrongData: e.wrongData}
+	a.Setback = Setback{Why: cmp.Or(e.text(), "it has failed"), Until: m.cfg.Wall().Add(a.pause), WrongData: e.fault == fault.WrongData}
 	return true
 }
 

@@ -107,9 +107,6 @@ func (o *owner) tryToBegin(ctx context.Context, epoch policy.Epoch, dirs []Dir) 
 		defer dir.close()
 		all, found = append(all, dir), append(found, dir.Found)
 	}
-	if i := slices.IndexFunc(all, (*opened).isEmptied); i >= 0 && o.still.Load() && stored.Accepted == "" {
-		return fmt.Errorf("%s has been emptied while the app does not run, so it gets no stamp", all[i].Name)
-	}
 	o.remote.Store(slices.ContainsFunc(all, (*opened).isRemote))
 	start := appdata.Start{Node: o.Self, Epoch: epoch, Above: o.Highest(o.app), Now: o.now(), NewID: uuid.NewString, Unstamped: interval(dirs)}
 	start.GivenUp = o.GivenUp(o.app)
@@ -120,6 +117,10 @@ func (o *owner) tryToBegin(ctx context.Context, epoch policy.Epoch, dirs []Dir) 
 	entries, err := appdata.Begin(stored.Record, start, found)
 	if err != nil {
 		return err
+	}
+	// Begin has refused an emptied copy. This is the last owner's own directory.
+	if i := slices.IndexFunc(all, (*opened).isEmptied); i >= 0 && o.still.Load() && stored.Accepted == "" {
+		return fmt.Errorf("%s has been emptied while the app does not run, so it gets no stamp", all[i].Name)
 	}
 	// A new owner's stamp would make old data look current, and only a write proves that the record was.
 	if !restart && slices.ContainsFunc(entries, func(e appdata.Entry) bool { return e.Since == e.Start }) {

@@ -14,6 +14,7 @@ import (
 	"github.com/regent/regent/manager/internal/app/run"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/appdata"
+	"github.com/regent/regent/policy/trouble/fault"
 )
 
 // tick waits until the owner has looked at its directories.
@@ -49,6 +50,9 @@ func TestAnIdleInstanceStampsNoEmptiedDirectory(t *testing.T) {
 		}
 		b.copyFrom(a)
 		b.refuses("has only the stamp")
+		if _, err := b.restartWith(b.TakeStill); fault.Of(err) != fault.WrongData { // otherwise the group would stay there
+			t.Errorf("an idle instance on the copy gets %v", err)
+		}
 	})
 }
 

@@ -129,7 +129,8 @@ func (p *planner) obstacle(app policy.App) string {
 		return fmt.Sprintf("%s could start on a machine without its data. Put %s alone at the head of its list; you can change that afterwards", app, serving[0])
 	}
 	needs := collect(p.nodes, func(n Node) []policy.App { return n.After[app] })
-	if i := slices.IndexFunc(needs, p.staysOut); i >= 0 && !slices.Contains(p.group(app), needs[i]) {
+	isOutElsewhere := func(needed policy.App) bool { return p.staysOut(needed) && !slices.Contains(p.group(app), needed) }
+	if i := slices.IndexFunc(needs, isOutElsewhere); i >= 0 {
 		return fmt.Sprintf("it needs %s, which was stopped. To start it, run: regent start %[1]s", needs[i])
 	}
 	if service := applying.Service(p.wanted, app); !slices.Contains(service, app) {

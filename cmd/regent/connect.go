@@ -214,7 +214,8 @@ func (t *target) connect(ctx context.Context, user cred.User) (*client, error) {
 	}
 	c.Service = service.Client{Conn: c.nc, Cluster: bus.Cluster(t.cluster), Key: t.key}
 	if c.authority != nil && user == cred.Holder {
-		c.Service.Key, c.APIPrefix = c.authority.Get().PublicKey(user), domainPrefix(cred.RoleDomain)
+		c.Service.Key = c.authority.Get().PublicKey(user)
+		c.APIPrefix = domainPrefix(cred.RoleDomain)
 	}
 	waiterOf(ctx).connected(c)
 	return c, nil

@@ -75,7 +75,8 @@ func planText(p *explain.Plan, colours palette) string {
 		switch f.Fate {
 		case explain.FateMoves:
 			if down, t = f.Downtime(), explain.Warning; f.Reason != "" {
-				down, t = "maybe until repaired", explain.Alarm
+				down = "maybe until repaired"
+				t = explain.Alarm
 			}
 			if f.Reason != "" || f.LagMS > 0 || f.TriesFirst != "" {
 				notes.WriteString(oneLine(f.Sentence()) + "\n")

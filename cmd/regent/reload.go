@@ -217,7 +217,8 @@ func answeringNodes(doc *status.Document) []node.Name {
 // planReloads asks the nodes what a reload would do. It changes nothing.
 func (c *client) planReloads(ctx context.Context, nodes []node.Name) []nodePlan {
 	return async.Map(nodes, func(n node.Name) (p nodePlan) {
-		p.node, p.err = n, c.Ask(ctx, n, service.Request{Verb: service.VerbReload}, &p.ReloadReply)
+		p.node = n
+		p.err = c.Ask(ctx, n, service.Request{Verb: service.VerbReload}, &p.ReloadReply)
 		p.readDetails()
 		return p
 	})

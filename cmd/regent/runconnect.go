@@ -103,7 +103,8 @@ func (s *runStore) defaultLease() time.Duration {
 
 func (s *runStore) options() campaign.Options {
 	o := kv.Options{Cluster: s.cluster, APIPrefix: s.APIPrefix, Recreate: !s.OnVoters()} // voters make their own bucket
-	o.Alternate, o.AlternateFailed = s.Conn.Alternate, s.Conn.AlternateFailed
+	o.Alternate = s.Conn.Alternate
+	o.AlternateFailed = s.Conn.AlternateFailed
 	if s.cookieKeys != nil && !s.OnVoters() {
 		o.Fingerprint, o.Accepted = s.cookieKeys.Fingerprint(), s.cookieKeys.Fingerprints()
 	}

@@ -311,7 +311,8 @@ func appTable(d *status.Document, colours palette) string {
 		if what != "" {
 			row = append(row, explain.WhatText(&a))
 		}
-		rows, tones = append(rows, row), append(tones, explain.AppTone(d, &a))
+		rows = append(rows, row)
+		tones = append(tones, explain.AppTone(d, &a))
 		if a.Error != "" && a.Error != d.Quorum.Problem() { // the state shows a lost quorum
 			fmt.Fprintf(&notes, "%s: %s\n", a.Name, oneLine(a.Error))
 		} else if a.Restarts > 0 && a.LastExit != nil {

@@ -255,7 +255,8 @@ func (m *model) askDrain(n node.Name) {
 
 func (m *model) ask(a explain.Action) {
 	m.open(confirm)
-	m.action, m.preview = a, m.picture.Preview(a)
+	m.action = a
+	m.preview = m.picture.Preview(a)
 }
 
 func (m *model) start() tea.Cmd {

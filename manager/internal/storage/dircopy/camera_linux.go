@@ -167,7 +167,7 @@ func (c *Camera) takeNew(t *talk) *instant {
 	}
 	if err == nil {
 		result.shadows = c.shadows
-		err = (&take{Camera: c, scene: scene, ctx: t.ctx, advance: advance}).run(result)
+		err = (&take{Camera: c, scene: scene, ctx: t.ctx, advance: advance, search: t.search}).run(result)
 		c.shadows.expires = time.Now().Add(retention(scene.Every))
 	}
 	if err != nil {

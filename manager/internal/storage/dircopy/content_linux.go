@@ -53,32 +53,36 @@ func (m mappings) writersOf(path string, v version, device func() uint64) (pids 
 	return pids
 }
 
-// hasClockJumped reports whether somebody has set the clock since the search. The next search is then a new one.
-func (m mappings) hasClockJumped() bool {
+// mappingSearch keeps the latest search, because one reads the maps of all processes.
+type mappingSearch struct {
+	mu     sync.Mutex
+	latest mappings
+}
+
+// sharedSearch serves all apps of the node.
+var sharedSearch mappingSearch
+
+func (s *mappingSearch) recent() mappings { return s.within(mappingsLife) }
+
+func (s *mappingSearch) within(age time.Duration) mappings {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if time.Since(s.latest.at) > age {
+		s.latest = findMappings()
+	}
+	return s.latest
+}
+
+// hasClockJumped reports whether somebody has set the clock since m was found. The next search is then a new one.
+func (s *mappingSearch) hasClockJumped(m mappings) bool {
 	now := time.Now()
 	if drift := now.Round(0).Sub(m.at.Round(0)) - now.Sub(m.at); drift.Abs() < writeTime/2 {
 		return false
 	}
-	lastMappings.Lock()
-	defer lastMappings.Unlock()
-	lastMappings.mappings = mappings{}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.latest = mappings{}
 	return true
-}
-
-var lastMappings struct {
-	sync.Mutex
-	mappings
-}
-
-func recentMappings() mappings { return mappingsWithin(mappingsLife) }
-
-func mappingsWithin(age time.Duration) mappings {
-	lastMappings.Lock()
-	defer lastMappings.Unlock()
-	if time.Since(lastMappings.at) > age {
-		lastMappings.mappings = findMappings()
-	}
-	return lastMappings.mappings
 }
 
 func findMappings() mappings {

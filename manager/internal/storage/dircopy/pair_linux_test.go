@@ -104,15 +104,16 @@ func (c tappedConn) Write(frame []byte) (int, error) {
 }
 
 func (p *pair) fetch() (*Fetched, error) {
-	lastMappings.Lock()
-	lastMappings.mappings = findMappings()
-	lastMappings.at = lastMappings.at.Add(writeTime) // otherwise all files of a test are restless, and always compared
-	if p.camera != nil && p.calmAt.IsZero() {
-		lastMappings.at = time.Now()
-	} else if p.camera != nil {
-		lastMappings.at = p.calmAt.Add(writeTime)
+	// The search is this fetch's own. With a shared one, parallel tests would change its time for each other.
+	search := &mappingSearch{latest: findMappings()}
+	switch {
+	case p.camera == nil: // otherwise all files of a test are restless, and always compared
+		search.latest.at = search.latest.at.Add(writeTime)
+	case p.calmAt.IsZero():
+		search.latest.at = time.Now()
+	default:
+		search.latest.at = p.calmAt.Add(writeTime)
 	}
-	lastMappings.Unlock()
 
 	ctx, cancel := context.WithCancel(p.Context())
 	defer cancel()
@@ -120,7 +121,7 @@ func (p *pair) fetch() (*Fetched, error) {
 	defer release(near)
 	go func(sources []Source) {
 		defer release(far)
-		if Serve(ctx, far, sources, p.camera) == nil {
+		if serve(ctx, far, sources, p.camera, search) == nil {
 			_, _ = io.WriteString(far, "trailer")
 		}
 	}(p.sources)

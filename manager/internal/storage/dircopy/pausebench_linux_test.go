@@ -35,7 +35,7 @@ func BenchmarkPause(b *testing.B) {
 			failed := 0
 			for b.Loop() {
 				stood = 0
-				taken, err := p.camera.get(&talk{ctx: b.Context()}, Wish{Within: 1})
+				taken, err := p.camera.get(&talk{ctx: b.Context(), search: &sharedSearch}, Wish{Within: 1})
 				p.must(err)
 				taken.release()
 				pauses = append(pauses, stood)

@@ -19,9 +19,13 @@ import (
 
 // Serve is the holder's end of one Fetch. It changes no data. After an error, the caller must close conn.
 func Serve(ctx context.Context, conn io.ReadWriter, sources []Source, camera *Camera) error {
+	return serve(ctx, conn, sources, camera, &sharedSearch)
+}
+
+func serve(ctx context.Context, conn io.ReadWriter, sources []Source, camera *Camera, search *mappingSearch) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	t := &talk{ctx: ctx, conn: conn}
+	t := &talk{ctx: ctx, conn: conn, search: search}
 	stop := async.Start(ctx, func(ctx context.Context) { reportProgress(ctx, t) })
 	err := abandonable(ctx, func() error { return answerAll(t, sources, camera) })
 	limit := time.AfterFunc(patience, cancel)
@@ -212,7 +216,7 @@ func (s Source) sendList(t *talk, root dir, q question, result summary) error {
 }
 
 func (s Source) listFiles(t *talk, root dir, last bool, add func(entry) error) (stirred bool, err error) {
-	mapped := recentMappings()
+	mapped := t.search.recent()
 	files := scanner{advance: t.advance}
 	var forYoung, forAll budget
 	if last { // only then, because a running Go app loses its locks on each file that this process closes

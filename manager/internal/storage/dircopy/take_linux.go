@@ -62,6 +62,7 @@ type take struct {
 	scene   Scene
 	ctx     context.Context
 	advance func() error
+	search  *mappingSearch
 
 	began        time.Time
 	stood        time.Duration
@@ -109,7 +110,7 @@ func (t *take) run(result *instant) error {
 			t.lastPause = t.stood
 		}
 	}()
-	t.begin(recentMappings())
+	t.begin(t.search.recent())
 	var setback error
 	for pauses, hopes, began := 0, 0, time.Now(); pauses < pausesMax; {
 		isFirst := t.passes == 0
@@ -194,7 +195,7 @@ func (t *take) isFlooded() bool {
 func (t *take) awaitEbb() {
 	t.hasWaited = true
 	async.Sleep(t.ctx, writeTime+tick)
-	t.begin(mappingsWithin(0))
+	t.begin(t.search.within(0))
 }
 
 func (t *take) close() {
@@ -217,7 +218,7 @@ func (t *take) now() time.Duration { return time.Since(t.born) }
 
 // prepare does all that need not be done during a pause.
 func (t *take) prepare() {
-	mapped := recentMappings()
+	mapped := t.search.recent()
 	var count int
 	var walkTime time.Duration
 	hasBusyFiles := false
@@ -360,7 +361,7 @@ func (t *take) outlastsPause(v *view, it item) bool {
 // pause makes a pass while the app stands still. If that gives no instant, the setback says why.
 func (t *take) pause(limit time.Duration, live pass, result *instant) (setback, err error) {
 	// A process outside the app may have mapped a file a moment ago.
-	mapped := mappingsWithin(10 * tick)
+	mapped := t.search.within(10 * tick)
 	for _, v := range t.views {
 		v.mapped = mapped
 	}
@@ -495,7 +496,7 @@ func (t *take) finish(p pass, result *instant) (missed string, err error) {
 	if missed != "" || !p.isStill() {
 		return missed, nil
 	}
-	if len(t.views) > 0 && t.views[0].mapped.hasClockJumped() { // then no ctime proves anything
+	if len(t.views) > 0 && t.search.hasClockJumped(t.views[0].mapped) { // then no ctime proves anything
 		return t.views[0].source.Path, nil
 	}
 	for _, v := range t.views {

@@ -54,6 +54,8 @@ type talk struct {
 	conn  io.ReadWriter
 	steps atomic.Int64 // grows while the copy makes progress
 
+	search *mappingSearch // only the holder has one
+
 	sending sync.Mutex
 	out, in []byte
 }

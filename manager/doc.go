@@ -49,7 +49,7 @@ import (
 // processes of Start.Processes return, and then HandOver and Stop are called. After a kill, a failed start or a stop
 // during the start, these three optional methods are not called.
 //
-// A panic in a method counts as an error. A panic in a goroutine of the app ends the program.
+// A panic in a method counts as an error, and the log of the node gets its stack. A panic in a goroutine of the app ends the program.
 type Application = run.Application
 
 // Start describes one start of an app (OTP: the arguments of Module:start/2). It has these fields:

@@ -5,8 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
+	"path"
+	"runtime"
 	"runtime/debug"
+	"strings"
 	"time"
 
 	"github.com/regent/regent/internal/async"
@@ -40,6 +44,8 @@ type Go struct {
 	Abort func(reason error)
 	// Handovers carries the state between the instances of a distributed app. It may be nil.
 	Handovers Handovers
+	// Log gets the stack of a panic. It may be nil.
+	Log *slog.Logger
 }
 
 // Handovers carries the state of a Predecessor to the instance of the next epoch.
@@ -66,7 +72,7 @@ func (g Go) Start(s Start) *Instance {
 			go g.abortIfStuck(i, s.App)
 		})
 		i.Watch(g.Checks, NetworkProbe(g.Checks.Ready), NetworkProbe(g.Checks.Health))
-		a := &goApp{instance: i, start: s, untilKill: untilKill, endProcesses: func() {}}
+		a := &goApp{instance: i, start: s, log: g.Log, untilKill: untilKill, endProcesses: func() {}}
 		a.ctx, a.cancel = context.WithCancelCause(untilKill)
 		if err := a.startWith(g); err != nil {
 			a.endProcesses()
@@ -95,6 +101,7 @@ func (g Go) abortIfStuck(i *Instance, app policy.App) {
 type goApp struct {
 	instance *Instance
 	start    Start
+	log      *slog.Logger // may be nil
 	app      Application
 	result   <-chan error // delivers the result of Run
 
@@ -114,7 +121,7 @@ func (a *goApp) startWith(g Go) error {
 	// While the app starts, a stop cancels its context at once. After the start, awaitEnd handles a stop
 	// instead, because it must call PrepStop before cancelling.
 	detach := context.AfterFunc(a.instance.Ending(), func() { a.cancel(ErrStopped) })
-	err := <-call("Start", func() error {
+	err := <-a.call("Start", func() error {
 		if g.Prepare != nil {
 			if err := g.Prepare(a.untilKill, &a.start); err != nil {
 				return err
@@ -125,7 +132,7 @@ func (a *goApp) startWith(g Go) error {
 	if err != nil {
 		return err
 	}
-	a.result = call("Run", func() error {
+	a.result = a.call("Run", func() error {
 		defer a.cancel(errEnded)
 		return a.app.Run(a.ctx)
 	})
@@ -172,7 +179,7 @@ func (a *goApp) makeAndStart(g Go) error {
 
 func (a *goApp) runPhases() error {
 	for _, phase := range a.start.Phases {
-		if err := <-call("StartPhase", func() error { return a.runPhase(phase) }); err != nil {
+		if err := <-a.call("StartPhase", func() error { return a.runPhase(phase) }); err != nil {
 			return fmt.Errorf("start phase %q: %w", phase, err)
 		}
 	}
@@ -222,7 +229,7 @@ func (a *goApp) awaitEnd() (_ Result, state []byte) {
 		if a.instance.Killed() != nil {
 			return
 		}
-		if err := <-call(name, callback); err != nil {
+		if err := <-a.call(name, callback); err != nil {
 			exit.Reason += "; " + name + ": " + err.Error()
 		}
 	}
@@ -251,13 +258,16 @@ func (a *goApp) awaitEnd() (_ Result, state []byte) {
 
 // call runs a callback in a new goroutine, and turns a panic or a Goexit into an error. The channel
 // gets one result and is then closed.
-func call(name string, callback func() error) <-chan error {
+func (a *goApp) call(name string, callback func() error) <-chan error {
 	result := make(chan error, 1)
 	go func() {
 		err := errors.New("callback ended its goroutine (runtime.Goexit)")
 		defer func() {
 			if r := recover(); r != nil {
-				err = fmt.Errorf("%s: panic: %v\n%s", name, r, debug.Stack())
+				err = fmt.Errorf("%s: panic: %v%s", name, r, placeOfPanic())
+				if a.log != nil { // a stack would fill each line of the status that quotes the error
+					a.log.Error("panic in the app", "in", name, "panic", fmt.Sprint(r), "stack", string(debug.Stack()))
+				}
 			}
 			result <- err
 			close(result)
@@ -265,4 +275,21 @@ func call(name string, callback func() error) <-chan error {
 		err = callback()
 	}()
 	return result
+}
+
+// placeOfPanic returns a text such as " (at main.go:12)", or "". The deferred function that has recovered must call it.
+func placeOfPanic() string {
+	const skipped = 3 // runtime.Callers, this function, and the deferred one
+	var callers [16]uintptr
+	frames := runtime.CallersFrames(callers[:runtime.Callers(skipped, callers[:])])
+	for {
+		frame, more := frames.Next()
+		isRuntime := strings.HasPrefix(frame.Function, "runtime.") || strings.HasPrefix(frame.Function, "internal/runtime/")
+		if !isRuntime {
+			return fmt.Sprintf(" (at %s:%d)", path.Base(frame.File), frame.Line)
+		}
+		if !more {
+			return ""
+		}
+	}
 }

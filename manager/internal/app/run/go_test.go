@@ -3,6 +3,7 @@ package run
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"runtime"
 	"slices"
 	"strings"
@@ -190,11 +191,27 @@ func TestFailedStartLeavesNothing(t *testing.T) {
 	})
 }
 
-func TestPanicIsAnAbnormalExitWithItsStack(t *testing.T) {
+func TestPanicLogsItsStack(t *testing.T) {
+	var log strings.Builder
+	var counts map[string]int
+	app := &script{start: func(context.Context, Start) error {
+		counts["nil"]++
+		return nil
+	}}
+	g := Go{New: func() Application { return app }, Log: slog.New(slog.NewTextHandler(&log, nil))}
+	if reason := g.Start(Start{}).Result().Reason; !strings.Contains(reason, "nil map (at go_test.go:") {
+		t.Errorf("the reason is %q", reason)
+	}
+	if !strings.Contains(log.String(), "TestPanicLogsItsStack") {
+		t.Errorf("the log has no stack: %s", &log)
+	}
+}
+
+func TestPanicIsAnAbnormalExitWithItsPlace(t *testing.T) {
 	expect := func(t *testing.T, reason string) {
 		t.Helper()
-		if !strings.Contains(reason, "panic: ouch") || !strings.Contains(reason, "go_test.go") {
-			t.Errorf("reason %q has no panic with a stack", reason)
+		if !strings.Contains(reason, "panic: ouch (at go_test.go:") || strings.Contains(reason, "\n") {
+			t.Errorf("reason %q is not one line with the panic and its place", reason)
 		}
 	}
 	t.Run("start", func(t *testing.T) {

@@ -57,7 +57,7 @@ type Result struct {
 	// Normal means that the app ended by itself without an error, or by Stop within the timeout. If
 	// a transient app ends and Normal is false, its node ends too.
 	Normal bool
-	// Reason is readable text: one line, and after a panic also the stack.
+	// Reason is readable text, in one line.
 	Reason string
 	// Cause is the typed form of Reason. The state machine sets NeverReady and CrashLoop in it.
 	Cause status.ExitCause

@@ -105,9 +105,7 @@ func (p *planner) planReloads() {
 			case c.Effect == config.Unusable:
 				p.refuse("fix that, and run the command again. To see the cause, run on that machine: regent apply --dry-run", "%s could not start on %s with its new settings", app, n.Name)
 			case c.Effect == config.Restarts && !slices.Contains(p.interrupted, app):
-				if p.effect("restart %s on %s", app, n.Name); c.Also != "" {
-					p.effect("restart %s together with %s", c.Also, app)
-				}
+				p.describeRestart(app, n.Name, c.Also)
 			case c.Effect.Applies() && explain.MayReturnTo(p.status(app), n.Name):
 				p.effect("let %s move back to %s, where it has failed with its old settings", app, n.Name)
 			}
@@ -129,6 +127,15 @@ func (p *planner) planReloads() {
 		}
 	}
 	slices.SortStableFunc(p.Reload, func(a, b node.Name) int { return cmp.Compare(lateness[a], lateness[b]) })
+}
+
+// describeRestart leaves the stopped members out of config.Change.Also, which a node takes from its files alone.
+func (p *planner) describeRestart(app policy.App, n node.Name, also string) {
+	p.effect("restart %s on %s", app, n)
+	others := slices.DeleteFunc(strings.Split(also, ", "), func(name string) bool { return name == "" || p.staysOut(policy.App(name)) })
+	if len(others) > 0 {
+		p.effect("restart %s together with %s", strings.Join(others, ", "), app)
+	}
 }
 
 func (p *planner) planMoves() {

@@ -25,6 +25,8 @@ type CopyReport struct {
 	Rests   bool    `json:"rests,omitempty"`   // the last copy of a move has failed lately, so only a takeover command tries again
 	Round   int64   `json:"round,omitempty"`   // the last one that the node has done, or has ended with Failure
 
+	OutOfStep bool `json:"out_of_step,omitempty"` // the Failure is only that the members of the group have no common instant
+
 	Instant bool            `json:"instant,omitempty"` // the copy that the node has is one instant
 	Blur    string          `json:"blur,omitempty"`    // why the latest attempt has got no instant, with the way out
 	Pause   policy.Duration `json:"pause,omitempty"`   // how long the app has stood still for the last instant that needed that
@@ -95,6 +97,9 @@ const (
 	Packaged Failure = "packages" // see ErrPackages
 	Failed   Failure = "failed"
 )
+
+// ErrOutOfStep means that a member has fetched its data, but its group has no common instant.
+var ErrOutOfStep = errors.New("its group is copied as one")
 
 // FailureOf names the errors of these rules.
 func FailureOf(err error) Failure {

@@ -27,6 +27,9 @@ func ForCopy(r Record, f Found) Found {
 	return f
 }
 
+// ErrAltered means that somebody has replaced or emptied the data on its holder, as in the restore of a backup.
+var ErrAltered = errors.New("is not as the app has left it")
+
 // Offer returns a stamp of this moment for each directory, or why no standby may copy them.
 func Offer(r Record, m Moment, found []Found) (offered []Entry, _ error) {
 	r, found = AsSeen(r, found)
@@ -41,7 +44,7 @@ func Offer(r Record, m Moment, found []Found) (offered []Entry, _ error) {
 		case last.Empty && f.IsBlank():
 			offered = append(offered, last)
 		case f.Stamp.Node != m.Node || r.flaw(f) != "" || lag > 0 || f.hasLostItsFiles():
-			return nil, fmt.Errorf("%s is not as the app has left it", f.Name)
+			return nil, fmt.Errorf("%s %w", f.Name, ErrAltered)
 		case r.hasFinalStamp(f) && !m.InUse:
 			offered = append(offered, Entry{Stamp: f.Stamp})
 		default:

@@ -46,6 +46,7 @@ type Schedule struct {
 	doubtEnds time.Duration // 0: the latest attempt has not failed
 	failure   Failure
 	cause     string
+	outOfStep bool // see CopyReport
 
 	rest, restEnds time.Duration
 	failedRound    Round // the cause of the rest
@@ -92,7 +93,7 @@ func (s *Schedule) End(now time.Duration, err error, f Failure) {
 	if err == nil {
 		s.succeeded(now)
 	} else if !errors.Is(err, ErrOvertaken) {
-		s.failed(now, f, Shorten(err.Error()))
+		s.failed(now, f, err)
 	}
 }
 
@@ -108,7 +109,7 @@ func (s *Schedule) succeeded(now time.Duration) {
 	}
 }
 
-func (s *Schedule) failed(now time.Duration, f Failure, cause string) {
+func (s *Schedule) failed(now time.Duration, f Failure, err error) {
 	if s.doubtEnds == 0 {
 		s.doubtEnds = s.began + doubtFor
 	}
@@ -120,7 +121,10 @@ func (s *Schedule) failed(now time.Duration, f Failure, cause string) {
 		s.due = now + doubtPause
 		return
 	}
-	s.failure, s.cause, s.done = f, cause, s.source.Round.ID
+	s.failure = f
+	s.cause = Shorten(err.Error())
+	s.outOfStep = errors.Is(err, ErrOutOfStep)
+	s.done = s.source.Round.ID
 	s.due = now + max(retryMin, min(s.source.Every, 4*(now-s.began)))
 	if f == Packaged { // the time went into the wait, and the next look is cheap
 		s.due = now + retryMin
@@ -130,6 +134,7 @@ func (s *Schedule) failed(now time.Duration, f Failure, cause string) {
 // Fill completes a report.
 func (s *Schedule) Fill(now time.Duration, r CopyReport) CopyReport {
 	r.Failure, r.Error = s.failure, s.cause
+	r.OutOfStep = s.failure == Failed && s.outOfStep
 	triesAgain := s.source.Round.Last && s.doubtEnds != 0 && s.failure == ""
 	r.Round, r.Rests = s.done, now < s.restEnds && !triesAgain
 	return r

@@ -1,6 +1,7 @@
 package appdata
 
 import (
+	"errors"
 	"testing"
 	"time"
 )
@@ -42,7 +43,7 @@ func TestWhenAFailureIsReported(t *testing.T) {
 		for Works(s.Fill(now, CopyReport{Every: 1})) {
 			now = max(now, s.DueAt(usual))
 			s.Begin(now, usual)
-			s.failed(now, failure, "no")
+			s.failed(now, failure, errors.New("no"))
 		}
 		if pause := s.DueAt(usual) - now; now-boot != want || pause != 5*time.Second || s.Fill(now, CopyReport{}).Rests {
 			t.Errorf("%s: %+v after %v, then a pause of %v", failure, s.Fill(now, CopyReport{}), now-boot, pause)
@@ -56,7 +57,7 @@ func TestRestsDoubleAfterFailedLastCopies(t *testing.T) {
 	for i, minutes := range []int{1, 2, 4, 8, 16, 32, 60, 60} {
 		last.Round = Round{ID: int64(i + 1), Last: true}
 		s.Begin(now, last)
-		s.failed(now, Full, "no")
+		s.failed(now, Full, errors.New("no"))
 		s.Begin(now, usual)
 		s.succeeded(now)
 		now += time.Duration(minutes) * time.Minute
@@ -86,7 +87,7 @@ func TestWhatFollowsAShortFailureOfALastCopy(t *testing.T) {
 	for next, rests := range map[Source]bool{last: false, moved: false, usual: true} {
 		var s Schedule
 		s.Begin(boot, last)
-		s.failed(boot, Failed, "no")
+		s.failed(boot, Failed, errors.New("no"))
 		if s.Fill(boot, CopyReport{}).Rests {
 			t.Fatal("the standby rests while it still tries")
 		}

@@ -158,7 +158,7 @@ func (a *attempt) copy(ctx context.Context) (failure error) {
 			case muster == appdata.FetchAgain && try < triesMax:
 				continue
 			case muster == appdata.FetchAgain:
-				return errors.New("the members of the group keep getting different instants")
+				return fmt.Errorf("%w, and another member has needed a newer instant %d times in a row", appdata.ErrOutOfStep, triesMax)
 			case muster == appdata.Blur:
 				a.dropInstant()
 				got.blur = a.blurOfMates()

@@ -91,7 +91,7 @@ func (a *attempt) awaitMates(ctx context.Context, at policy.Time) (appdata.Muste
 		muster := appdata.MusterFor(at, mates)
 		if muster == appdata.GiveUp || muster == appdata.AwaitMates && time.Since(activeAt) > idleMateMax {
 			lacking := slices.IndexFunc(mates, func(m appdata.Mate) bool { return appdata.MusterFor(at, []appdata.Mate{m}) == muster })
-			return muster, fmt.Errorf("its group is copied as one, and %s has got no copy", a.mates[lacking].app)
+			return muster, fmt.Errorf("%w, and the copy of %s is late or fails", appdata.ErrOutOfStep, a.mates[lacking].app)
 		}
 		if muster != appdata.AwaitMates {
 			return muster, nil

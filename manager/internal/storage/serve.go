@@ -126,6 +126,10 @@ func (c *Copier) offer(ctx context.Context, data Data) (o offer, _ []Place, _ er
 	}
 	moment := c.node.Stamps.Moment(data.Dirs, c.isHeld())
 	o.Stamps, err = appdata.Offer(own.Record, moment, own.Found)
+	if errors.Is(err, appdata.ErrAltered) {
+		const wayOut = "Put its data back. To use what is there, such as a restored backup, stop the app, and run: regent accept"
+		err = fmt.Errorf("%w. %s %s --on %s", err, wayOut, c.app, moment.Node)
+	}
 	return o, own.Places, err
 }
 

@@ -97,7 +97,7 @@ func TestTheHolderRefuses(t *testing.T) {
 			h.data.KeepsNumbers = func(context.Context) (bool, error) { return false, errors.New("systemd hangs") }
 		}, "systemd hangs"},
 		{"a disk that is gone", "b@h", "web", func(h holder) { _ = os.RemoveAll(h.dir) }, "not as the app has left it"},
-		{"files that are gone", "b@h", "web", func(h holder) { _ = os.Remove(filepath.Join(h.dir, "page")) }, "not as the app has left it"},
+		{"files that are gone", "b@h", "web", func(h holder) { _ = os.Remove(filepath.Join(h.dir, "page")) }, "stop the app, and run: regent accept web --on a@h"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			h := newHolder(t)

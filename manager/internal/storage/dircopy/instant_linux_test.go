@@ -313,7 +313,7 @@ func TestAFileThatIsTooLargeCostsNoPause(t *testing.T) {
 	p.request.Heard = func(v Verdict) error { return Blurred{v.Why} }
 	for range 2 {
 		_, err := p.fetch()
-		if err == nil || !strings.Contains(err.Error(), `/image" keeps changing, and its 210 MB can't be read`) {
+		if err == nil || !strings.Contains(err.Error(), `/image" keeps changing, and its 209.7 MB can't be read`) {
 			t.Fatal(err)
 		}
 	}

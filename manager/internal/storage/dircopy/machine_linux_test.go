@@ -77,7 +77,7 @@ func TestASmallDiskAsTheTarget(t *testing.T) {
 			p.expectNoWork()
 		}
 		p.random("b", 2800<<10)
-		expectFull("0.4 MB must stay free")
+		expectFull("419 kB must stay free")
 		p.sh(`rm b; mkdir b; cd b; touch $(seq 60)`)
 		expectFull("must stay free (see df -i)")
 		p.sh(`rm -r b; echo >b`)

@@ -11,6 +11,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/policy/appdata"
+
 	"github.com/regent/regent/policy/appdata/pace"
 )
 
@@ -51,8 +53,9 @@ func roomOf(d dir) room {
 
 func (r room) admit(need amount) error {
 	if need.bytes > 0 && need.bytes > r.free.bytes-r.reserve.bytes {
-		return fmt.Errorf("%w: it needs at least %.1f MB, %.1f MB are free, and %.1f MB must stay free",
-			ErrFull, float64(need.bytes)/1e6, float64(r.free.bytes)/1e6, float64(r.reserve.bytes)/1e6)
+		missing := need.bytes + r.reserve.bytes - r.free.bytes
+		return fmt.Errorf("%w: it needs at least %s, %s are free, and %s must stay free, so %s are missing",
+			ErrFull, appdata.SizeWords(need.bytes), appdata.SizeWords(r.free.bytes), appdata.SizeWords(r.reserve.bytes), appdata.SizeWords(missing))
 	}
 	if need.inodes > 0 && need.inodes > r.free.inodes-r.reserve.inodes {
 		return fmt.Errorf("%w: it needs at least %d inodes, %d are free, and %d must stay free (see df -i)",

@@ -43,7 +43,7 @@ const (
 
 // No text advises copy_except. A file that keeps changing is most likely a part of a database, even if it looks like a log.
 const (
-	tooLargeText  = "%s keeps changing, and its %.0f MB can't be read within the pause. Raise copy_pause"
+	tooLargeText  = "%s keeps changing, and its %s can't be read within the pause. Raise copy_pause"
 	outsiderText  = "a program outside the app writes to %s. Make it an app of the same group, with the key with"
 	noPauseText   = "%s keeps changing, and the app can't be paused: %v. Let the app write less often"
 	scatteredText = "files such as %s change in too many directories to be listed within the pause. Raise copy_pause"
@@ -310,7 +310,7 @@ type tooLargeFile struct {
 }
 
 func (f tooLargeFile) Error() string {
-	return fmt.Sprintf(tooLargeText, quote(f.path), float64(f.size)/1e6)
+	return fmt.Sprintf(tooLargeText, quote(f.path), appdata.SizeWords(f.size))
 }
 
 // giveUpOn frees the room of a file that no pause can read.

@@ -35,7 +35,7 @@ func Copier(d *status.Document, a *status.App) trouble.Copier {
 }
 
 func progressWords(r appdata.CopyReport) string {
-	return fmt.Sprintf("%d %%, %.1f MB so far", r.Percent, float64(r.Bytes)/1e6)
+	return fmt.Sprintf("%d %%, %s so far", r.Percent, appdata.SizeWords(r.Bytes))
 }
 
 // copyLines says how old the copies are, and what is under way.

@@ -134,6 +134,7 @@ type Seat struct {
 func Rows(d *status.Document, now time.Time) []Row {
 	forecasts := map[node.Name][]Forecast{}
 	rows := make([]Row, len(d.Apps))
+	troubles := troublesOfApps(d)
 	for i := range d.Apps {
 		a, f := &d.Apps[i], Forecast{}
 		if a.Node != "" && !a.Singleton {
@@ -142,7 +143,7 @@ func Rows(d *status.Document, now time.Time) []Row {
 			}
 			f = forecasts[a.Node][i]
 		}
-		rows[i] = rowOf(d, a, f, now)
+		rows[i] = rowOf(d, a, f, troubles, now)
 	}
 	sortRows(rows)
 	return rows
@@ -165,8 +166,9 @@ func sortRows(rows []Row) {
 	})
 }
 
-func rowOf(d *status.Document, a *status.App, f Forecast, now time.Time) Row {
-	own := appTroubles(d, a)
+// rowOf takes the troubles of all apps.
+func rowOf(d *status.Document, a *status.App, f Forecast, troubles trouble.List, now time.Time) Row {
+	own := troubles.Where(func(t trouble.Trouble) bool { return hasTrouble(a, t) })
 	r := Row{App: a, Tone: toneOf(own), Seats: seatsOf(d, a, f.Then)}
 	r.Progress = cmp.Or(insteadOfRunning(a, own), strings.NewReplacer("_", " ", ",", ", ").Replace(AppStateText(a, now)))
 	if insteadOfRunning(a, own) != "" { // Since is the app's start, and not that of its trouble
@@ -204,9 +206,15 @@ func rowOf(d *status.Document, a *status.App, f Forecast, now time.Time) Row {
 	if r.Notes = append(r.Notes, jobNotes(d, a)...); a.IsBetweenRuns() && a.Job.Next != 0 {
 		r.Progress = strings.Replace(r.Progress, "scheduled", "due "+status.TimeIn(a.Job.Next, d.Zone, "Jan 2 15:04 MST"), 1)
 	}
-	r.Notes = append(r.Notes, linesOf(a, own.Where(func(t trouble.Trouble) bool { return needsNote(a, t) }))...)
+	r.Notes = append(r.Notes, linesOf(a, notedTroubles(a, troubles))...)
 	r.Notes = append(r.Notes, AsidesOfApp(a)...)
 	return r
+}
+
+// notedTroubles gives a trouble of a group to the first member that has it.
+func notedTroubles(a *status.App, all trouble.List) trouble.List {
+	ofGroup := all.Where(func(t trouble.Trouble) bool { return hasTrouble(a, t) || slices.Contains(partnersOf(a), t.App) })
+	return ofGroup.Distinct().Where(func(t trouble.Trouble) bool { return hasTrouble(a, t) && needsNote(a, t) })
 }
 
 // needsNote reports whether the other parts of a row don't show a trouble.
@@ -354,7 +362,7 @@ func IfLost(d *status.Document, n node.Name) string {
 // condense lets apps that have the same trouble share the line of the first one, unless each has its own way out.
 func condense(troubles trouble.List) (lines []string) {
 	var shown trouble.List
-	index, apps := map[string]int{}, map[int][]policy.App{}
+	index, apps := map[string]int{}, map[int][]string{}
 	for _, t := range troubles.Essential() {
 		same := t.Sentence()
 		if t.Advice == toLearnMore(t.App) {
@@ -364,7 +372,7 @@ func condense(troubles trouble.List) (lines []string) {
 			index[same] = len(shown)
 			shown = append(shown, t)
 		}
-		apps[index[same]] = append(apps[index[same]], t.App)
+		apps[index[same]] = append(apps[index[same]], t.Subject())
 	}
 	for i, t := range shown {
 		if len(apps[i]) > 1 {

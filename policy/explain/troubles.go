@@ -20,11 +20,14 @@ func Troubles(d *status.Document) trouble.List {
 		shown.Apps = slices.Clone(d.Apps)
 		shown.ShowSingletons()
 	}
-	all := clusterTroubles(&shown)
-	for i := range shown.Apps {
-		all = append(all, appTroubles(&shown, &shown.Apps[i])...)
+	return append(clusterTroubles(&shown), troublesOfApps(&shown)...).WorstFirst()
+}
+
+func troublesOfApps(d *status.Document) (all trouble.List) {
+	for i := range d.Apps {
+		all = append(all, appTroubles(d, &d.Apps[i])...)
 	}
-	return all.WorstFirst()
+	return shareInGroups(d, all)
 }
 
 func clusterTroubles(d *status.Document) trouble.List {
@@ -70,7 +73,7 @@ func troublesAround(d *status.Document, a *status.App) trouble.List {
 			all = append(all, appTroubles(d, partner)...)
 		}
 	}
-	all = all.Where(func(t trouble.Trouble) bool { return isConcernedBy(a, t) })
+	all = shareInGroups(d, all).Where(func(t trouble.Trouble) bool { return isConcernedBy(a, t) })
 	return all.WorstFirst().First(func(t trouble.Trouble) bool { return hasTrouble(a, t) })
 }
 
@@ -149,10 +152,11 @@ func (f *finder) remarks(fits func(status.Remark) bool) {
 // linesOf returns sentences for a place that names the app, and explains it too.
 func linesOf(a *status.App, troubles trouble.List) (lines []string) {
 	for _, t := range troubles.Distinct() {
+		isAboutMember := func(name policy.App) bool { return t.Members != "" && t.Advice == toLearnMore(name) }
 		switch {
 		case !hasTrouble(a, t):
 			lines = append(lines, t.Sentence())
-		case t.Advice == toLearnMore(a.Name):
+		case t.Advice == toLearnMore(a.Name), slices.ContainsFunc(a.Together, isAboutMember):
 			lines = append(lines, t.Brief())
 		default:
 			lines = append(lines, t.Brief()+". "+t.Advice)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy/appdata"
+	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/policy/trouble"
 )
@@ -29,7 +30,7 @@ func (f *finder) copies(a *status.App) {
 
 // copyTrouble returns why a node has no recent copy, or can't give one. The Kind is empty if nothing is wrong.
 func copyTrouble(d *status.Document, a *status.App, c status.Candidate) (t trouble.Trouble) {
-	r, every := c.Copy, time.Duration(c.Copy.Every)
+	r := c.Copy
 	switch {
 	case !a.IsCopied(), d.FindNode(c.Node).State != status.NodeUp:
 	case r.Failure == appdata.NoRsync:
@@ -47,17 +48,19 @@ func copyTrouble(d *status.Document, a *status.App, c status.Candidate) (t troub
 		if c.Standing == status.StandingNoData || r.Failure != "" && isOverdue(d, a, c) {
 			t.Kind, t.Advice = trouble.CopyOverdue, "See whether it hangs, or waits for an answer"
 		}
+	case r.OutOfStep:
+		return outOfStepTrouble(d, a, c)
 	case r.Failure != "":
-		t.Kind, t.Text = trouble.CopyFails, fmt.Sprintf("the copies to %s fail: %s", c.Node, r.Error)
-		t.Advice = "Fix the cause. The node tries again by itself"
+		t = trouble.Quoting(trouble.CopyFails, fmt.Sprintf("the copies to %s fail: %s", c.Node, r.Error))
+		t.Advice = toRepairCopies(t.Advice, c.Node)
 		t.Implied = a.Candidate(a.Node).Copy.Failure == appdata.NoRsync
 	case !c.HasCopyKey() && hasLookedAtData(c):
 		t.Kind, t.Text = trouble.CopyKeyMissing, fmt.Sprintf("%s lacks the key copy_every, which other nodes have", c.Node)
 		t.Advice = "Give all nodes the same file and version, and run: regent apply"
 	case awaitsFirstCopy(a, c):
 		t.Kind, t.Text = trouble.FirstCopy, fmt.Sprintf("%s can't take over until it has a usable copy of the data", c.Node)
-		if r.Running {
-			t.Text += ": " + progressWords(r)
+		if progress := groupProgress(d, a, c.Node); progress.Running {
+			t.Text += ": " + progressWords(progress)
 		} else if r.Packages {
 			t.Text += ": that copy waits for dpkg or rpm"
 		}
@@ -67,10 +70,64 @@ func copyTrouble(d *status.Document, a *status.App, c status.Candidate) (t troub
 		t.Advice = "regent makes that copy by itself. " + toWatch
 	case r.KeepsOldInstant(): // blurredCopies names the cause
 	case c.HasCopyKey() && a.State == status.AppRunning && a.CopyRound.ID == 0 && isOverdue(d, a, c):
-		t.Kind, t.Text = trouble.CopyOverdue, fmt.Sprintf("the copy on %s is %s, but copy_every is %v", c.Node, trouble.Behind(Lag(c)), every)
+		t.Kind, t.Text = trouble.CopyOverdue, fmt.Sprintf("the copy on %s is %s, but copy_every is %v", c.Node, trouble.Behind(Lag(c)), longestInterval(d, a))
 		t.Advice = "Check the disks and the network, or raise copy_bandwidth or copy_every"
 	}
 	return t
+}
+
+// toRepairCopies completes the way out that a node has named, which may be empty.
+func toRepairCopies(wayOut string, n node.Name) string {
+	const byItself = "The node tries again by itself"
+	if wayOut != "" {
+		return wayOut + ". " + byItself
+	}
+	return fmt.Sprintf("%s. If this lasts, run: regent doctor --on %s", byItself, n)
+}
+
+// outOfStepTrouble is for a member whose own copy works. If that of another member fails, the whole group has that trouble.
+// Otherwise nothing is broken, so the check fails only when the standby has fallen behind.
+func outOfStepTrouble(d *status.Document, a *status.App, c status.Candidate) trouble.Trouble {
+	for _, member := range copiedWith(d, a) {
+		if theirs := member.Candidate(c.Node); theirs.Copy.Failure != "" && !theirs.Copy.OutOfStep {
+			return copyTrouble(d, member, theirs)
+		}
+	}
+	t := trouble.Trouble{
+		Kind:   trouble.CopyWaits,
+		Text:   fmt.Sprintf("the copies to %s wait, because the group is copied as one, and its members are out of step", c.Node),
+		Advice: "That is normal while members start or stop. The node tries again by itself",
+	}
+	if c.Standing == status.StandingNoData || isOverdue(d, a, c) {
+		t.Kind = trouble.CopyOverdue
+		t.Advice = "See whether a member keeps restarting. If none does, check the disks and the network, or raise copy_bandwidth or copy_every"
+	}
+	return t
+}
+
+// groupProgress sums up the copies of a group to node n that are under way. The percentage is that of the slowest.
+func groupProgress(d *status.Document, a *status.App, n node.Name) appdata.CopyReport {
+	sum := appdata.CopyReport{Percent: 100}
+	for _, member := range copiedWith(d, a) {
+		if r := member.Candidate(n).Copy; r.Running {
+			sum.Running = true
+			sum.Bytes += r.Bytes
+			sum.Percent = min(sum.Percent, r.Percent)
+		}
+	}
+	return sum
+}
+
+// asideBytes sums up what node n has set aside of a group's data.
+func asideBytes(d *status.Document, a *status.App, n node.Name) int64 {
+	own := a.Candidate(n).Copy
+	sum := own.AsideBytes
+	for _, name := range a.Together {
+		if member := d.FindApp(name); member != nil && name != a.Name && member.Candidate(n).Copy.AsideCrowds == own.AsideCrowds {
+			sum += member.Candidate(n).Copy.AsideBytes
+		}
+	}
+	return sum
 }
 
 func isOverdue(d *status.Document, a *status.App, c status.Candidate) bool {
@@ -110,7 +167,7 @@ func (f *finder) setAside(a *status.App, c status.Candidate) {
 		Advice: "To list them, run: regent aside",
 	}
 	if c.Copy.AsideBytes > 0 {
-		t.Text += fmt.Sprintf(" (%s)", appdata.SizeWords(c.Copy.AsideBytes))
+		t.Text += fmt.Sprintf(" (%s)", appdata.SizeWords(asideBytes(f.Document, a, c.Node)))
 	} else { // a node of 0.6.0 can't answer that command
 		t.Text += ", in " + c.Copy.Aside
 	}

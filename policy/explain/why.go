@@ -235,6 +235,7 @@ const (
 	toForecast = "To see what happens if {owner} goes down, run: regent why {app} --without {owner}"
 	toWatch    = "To follow it, run: regent status --watch"
 	toStart    = "To start it, run: regent start {app}"
+	toRepair   = "To see why, run: regent logs {app}. To try again, run: regent reset {app}"
 	toMove     = "To move it, run: regent takeover {app} --to NODE"
 )
 
@@ -249,7 +250,7 @@ var causeWords = map[status.Cause]wording{
 	status.CauseHandOver:       {"{next} has asked for {app}, so the app moves there now", toWatch},
 	status.CauseLeaving:        {"{owner} can't run {app} any longer, so the app stops there", toWatch},
 	status.CauseRestarted:      {"{app} was stopped and started again: the old instance stops first", toWatch},
-	status.CauseGivenUp:        {"the app keeps failing, and no other node is left to try. So its group stays, and the node tries again after a pause", "Fix the cause, then run: regent reset {app}"},
+	status.CauseGivenUp:        {"the app keeps failing, and no other node is left to try. So its group stays, and the node tries again after a pause", toRepair},
 	status.CauseTogether:       {"the app runs on the same node as the other apps of its group", "To see the group, run: regent apps --json"},
 	status.CauseStarting:       {"the program of {app} is starting", "To see its output, run: regent logs {app} --follow"},
 	status.CauseFrozen:         {"{owner} has frozen {app}", toWatch},
@@ -269,7 +270,7 @@ var causeWords = map[status.Cause]wording{
 	status.CauseAwaited:        {"{awaited} comes earlier in the list and is up, but {app} was not started there", "Run: regent start {app}"},
 	status.CauseReserved:       {"{next} has asked to run {app}, so the other nodes wait", toWatch},
 	status.CauseFailed:         {"{app} failed on every node where it was started. The nodes try again after a delay", "To try at once, run: regent reset {app}"},
-	status.CauseCleanup:        {"the cleanup of {app} has failed, and no other node can run the app", "Fix the cause, then run: regent reset {app}"},
+	status.CauseCleanup:        {"the cleanup of {app} has failed, and no other node can run the app", "Do the work of the cleanup by hand, then run: regent reset {app}"},
 	status.CauseNobody:         {"no node of the list can run {app} now", "To check the nodes, run: regent doctor"},
 	status.CauseFirstCandidate: {"{app} runs under regent run, and {owner} was the first candidate to claim it", "To move it, stop that process. To see its history, run: regent events --app {app}"},
 	status.CauseNoCandidate:    {"{app} ran under regent run, and no machine runs it now", "To see its history, run: regent events --app {app}"},
@@ -383,7 +384,7 @@ var standingWords = map[status.Standing]wording{
 	status.StandingOutdated:   {"it has missed a regent apply, so it takes the app only if no other node can, and with the old settings", missed.Hint},
 	status.StandingUnchecked:  {text: "its check eligible has no result yet"},
 	status.StandingBlocked:    {text: "could run it, but a failed cleanup on another node blocks the app"},
-	status.StandingFailed:     {"the app failed there: {error}", "Fix the cause, then run: regent reset {app}"},
+	status.StandingFailed:     {"the app failed there: {error}", toRepair},
 	status.StandingPriority:   {text: "could run it, but comes later in the list"},
 	status.StandingOwner:      {text: "could run it too, but apps don't move between nodes of the same priority"},
 	status.StandingWeight:     {text: "could run it, but runs more apps ({weight}) than another node of the same priority"},

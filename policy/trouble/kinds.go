@@ -209,7 +209,7 @@ var Table = []Row{
 	{Kind: SetAside, Level: Notice, Topic: appsOfNode, Meaning: "a node has set files aside that a copy would have destroyed"},
 	{Kind: AsideCrowds, Level: Degraded, Topic: appsOfNode, Meaning: "files are set aside on a disk whose room is short"},
 	{Kind: DatabaseCopies, Level: Degraded, Meaning: "a standby gets no instant of a database"},
-	{Kind: CopyWaits, Level: Notice, Meaning: "copies wait for dpkg or rpm on a standby"},
+	{Kind: CopyWaits, Level: Notice, Meaning: "copies wait for dpkg or rpm on a standby, or for a member of their group"},
 	{Kind: CopyBlurred, Level: Notice, Meaning: "the files of a copy are from different moments"},
 
 	{Kind: Mount, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "the start of an app's unit mounts a disk that nothing unmounts"},

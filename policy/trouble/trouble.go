@@ -6,6 +6,7 @@
 package trouble
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -26,7 +27,8 @@ const (
 // Levels has the worst level first.
 var Levels = []Level{Down, Degraded, Notice}
 
-// Trouble is one thing that is wrong now. If a sentence names several nodes, each of them has a Trouble with that sentence.
+// Trouble is one thing that is wrong now. If a sentence names several nodes, or several members of a group, each of them has a
+// Trouble with that sentence.
 type Trouble struct {
 	Kind   Kind       `json:"kind"`
 	Level  Level      `json:"level"`
@@ -38,6 +40,8 @@ type Trouble struct {
 	// Diagnosis and Steps are optional. They replace Text and Advice in "regent doctor", which has more room.
 	Diagnosis string `json:"-"`
 	Steps     string `json:"-"`
+
+	Members string `json:"-"` // such as "db, git", if Text names several members of a group
 
 	Implied bool `json:"-"` // another trouble of the list says it too, so a view with little room leaves it out
 }
@@ -57,8 +61,11 @@ func (t Trouble) About(app policy.App) Trouble {
 // Sentence says what is wrong, and what to do.
 func (t Trouble) Sentence() string { return t.Text + ". " + t.Advice }
 
-// Brief returns Text for a place that names the app already.
-func (t Trouble) Brief() string { return strings.TrimPrefix(t.Text, string(t.App)+": ") }
+// Subject names the app, or all members of its group that have this trouble.
+func (t Trouble) Subject() string { return cmp.Or(t.Members, string(t.App)) }
+
+// Brief returns Text for a place that names the subject already.
+func (t Trouble) Brief() string { return strings.TrimPrefix(t.Text, t.Subject()+": ") }
 
 // IsUrgent reports whether a view raises an alarm, and not only a warning.
 func IsUrgent(t Trouble) bool { return t.Level == Down || t.Kind == NoQuorum }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/appdata"
 	"github.com/regent/regent/policy/checkup"
 	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/node"
@@ -135,7 +136,8 @@ func slew(name, host string, ppm *float64) Check {
 func disk(name, host string, d checkup.Disk) Check {
 	dir := trouble.ShellWord(d.Dir)
 	makeRoom := fmt.Sprintf("free some space on %s. To see what is used up, run there: df -h %s; df -i %[2]s", host, dir)
-	space := fmt.Sprintf("%d of %d MiB free", d.Free>>20, d.Total>>20)
+	free := appdata.SizeWords(int64(d.Free))
+	space := fmt.Sprintf("%s of %s free", free, appdata.SizeWords(int64(d.Total)))
 	switch room := d.Room(); {
 	case room == checkup.Full:
 		return failed(name, makeRoom, "disk full: no space left for %s (%s). The node can't start apps, and a voter can't keep its replica", d.Dir, space)
@@ -148,9 +150,9 @@ func disk(name, host string, d checkup.Disk) Check {
 	case room == checkup.NearlyFull:
 		return warning(name, makeRoom, "disk nearly full: %s has %s", d.Dir, space)
 	case room == checkup.Small:
-		return warning(name, "start the node with --data DIR on a larger disk", "the disk is small: %s has %s, and a voter may need %d MiB", d.Dir, space, checkup.SpaceMin>>20)
+		return warning(name, "start the node with --data DIR on a larger disk", "the disk is small: %s has %s, and a voter may need %s", d.Dir, space, appdata.SizeWords(checkup.SpaceMin))
 	case d.Total == 0:
 		return ok(name, "%s can be written", d.Dir)
 	}
-	return ok(name, "%s can be written, %d MiB free", d.Dir, d.Free>>20)
+	return ok(name, "%s can be written, %s free", d.Dir, free)
 }

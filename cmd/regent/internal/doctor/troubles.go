@@ -62,7 +62,7 @@ func checkOf(t trouble.Trouble) Check {
 	row := t.Kind.Row()
 	name, text := strings.ReplaceAll(row.Topic, "{node}", string(t.Node)), t.Text
 	if name == "" && t.App != "" {
-		name, text = "app "+string(t.App), t.Brief()
+		name, text = "app "+t.Subject(), t.Brief()
 	}
 	c := Check{Kind: t.Kind, Name: cmp.Or(name, "cluster"), Result: Warning, Detail: cmp.Or(t.Diagnosis, text), Hint: cmp.Or(t.Steps, t.Advice)}
 	if row.Fails {

@@ -35,20 +35,21 @@ The manual lists them in docs/guarantee.md.
 
 On each machine you run a node. The nodes form a cluster, and your program is an app of that
 cluster. One file describes the machines and the apps. To see how it works, run: regent demo`,
-		Example: `  regent demo
-  regent init cluster.yaml
+		Example: `  regent status
+  regent why web
   regent apply cluster.yaml
-  regent status
+  regent drain regent@a
+  regent init cluster.yaml
   regent run scheduler -- ./scheduler`,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 	})
 	root.SetFlagErrorFunc(flagError)
-	section(root, setUp, newDemo(), newInit(), newInvite(), newJoin(), newApply(), newConfig(), newCookie())
-	section(root, "See what happens:", newStatus(), newWhy(), newLogs(), newEvents(), newUI(), newTop(), newNodes(), newApps(), newPlan(), newNotify())
-	section(root, "Control apps:", newStart(), newStop(), newRestart(), newTakeover(), newRehearse(), newTrigger(), newPermit())
+	section(root, "See what happens:", newStatus(), newWhy(), newLogs(), newEvents(), newUI(), newTop(), newNodes(), newApps(), newPlan())
+	section(root, "Control apps:", newApply(), newStart(), newStop(), newRestart(), newTakeover(), newTrigger(), newRehearse(), newPermit())
 	section(root, "Maintain the machines:", newDrain(), newUndrain(), newPause(), newResume(), newVoters(), newForget(), newRelease(), newBackup())
 	section(root, troubleshoot, newDoctor(), newReset(), newAccept(), newAside(), newRecover(), newRestore(), newVerify(), newReport(), newVersion())
+	section(root, setUp, newDemo(), newInit(), newInvite(), newJoin(), newNotify(), newConfig(), newCookie())
 	section(root, "Without a configuration file:", newRun())
 	section(root, forExperts, newNode(), newReload())
 	section(root, "Erlang and messages:", newErl(), newPing(), newRPC(), newSpawn(), newSend(), newRemsh(), newNet())

@@ -57,10 +57,10 @@ admin@lxw  up,hidden  1m30s  v1       -    -
 node1@lxw  up         1m30s  v1       -    local myapp
 node2@lxw  suspect    1m30s  -        -    -
 
-APP    STATE                  NODE       EPOCH  START                    SINCE  PID  RESTARTS  TIMEOUT   NODES
-local  running                node1@lxw  0      -                        -      -    0         -         local
-myapp  running                node1@lxw  12     takeover from node3@lxw  1m30s  -    0         5s        node1@lxw > {node2@lxw!,(node3@lxw)}
-other  waiting for node2@lxw  -          0      -                        -      -    0         infinity  (node2@lxw)
+APP    STATE                  NODE       SINCE  RESTARTS  NODES                                 START                    EPOCH  PID  TIMEOUT
+local  running                node1@lxw  -      0         local                                 -                        0      -    -
+myapp  running                node1@lxw  1m30s  0         node1@lxw > {node2@lxw!,(node3@lxw)}  takeover from node3@lxw  12     -    5s
+other  waiting for node2@lxw  -          -      0         (node2@lxw)                           -                        0      -    infinity
 myapp: node2@lxw: exit status 1; second line  [31m
 other should run, but it is waiting. See: regent why other
 `

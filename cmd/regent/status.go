@@ -301,7 +301,6 @@ func shortVersion(version string) string { return pseudoVersion.ReplaceAllString
 func appTable(d *status.Document, colours palette) string {
 	var rows [][]string
 	var tones []explain.Tone
-	var notes strings.Builder
 	var what string
 	if slices.ContainsFunc(d.Apps, func(a status.App) bool { return a.What != nil }) {
 		what = " WHAT"
@@ -313,26 +312,49 @@ func appTable(d *status.Document, colours palette) string {
 		}
 		rows = append(rows, row)
 		tones = append(tones, explain.AppTone(d, &a))
+	}
+	ofApps := explain.Troubles(d).Where(func(t trouble.Trouble) bool { return d.FindApp(t.App) != nil })
+	const heading = "APP STATE NODE SINCE RESTARTS NODES START EPOCH PID TIMEOUT" // what an admin needs comes first
+	return colours.table(heading+what, rows, tones) + appNotes(d) + troubleLines(ofApps, colours) + jobTable(d, colours)
+}
+
+// appNotes returns the lines below the table that are no troubles.
+func appNotes(d *status.Document) (text string) {
+	var notes []explain.Note
+	var rules []string
+	for i := range d.Apps {
+		a := &d.Apps[i]
+		add := func(text string) { notes = append(notes, explain.Note{App: a, Text: text}) }
 		if a.Error != "" && a.Error != d.Quorum.Problem() { // the state shows a lost quorum
-			fmt.Fprintf(&notes, "%s: %s\n", a.Name, oneLine(a.Error))
+			add(oneLine(a.Error))
 		} else if a.Restarts > 0 && a.LastExit != nil {
-			fmt.Fprintf(&notes, "%s: %s, %s\n", a.Name, status.Counted(a.Restarts, "restart"), explain.ExitText(a.LastExit, d.Zone))
+			add(status.Counted(a.Restarts, "restart") + ", " + explain.ExitText(a.LastExit, d.Zone))
 		}
-		if a.Order.Is(policy.OrderStop) || a.Cause == status.CauseFailback {
-			fmt.Fprintf(&notes, "%s\n", explain.WhyOf(d, &a).Rule)
+		if a.Order.Is(policy.OrderStop) && !repeatsStop(d, a) || a.Cause == status.CauseFailback {
+			rules = append(rules, explain.WhyOf(d, a).Rule)
 		}
-		for _, line := range explain.AsidesOfApp(&a) {
-			fmt.Fprintf(&notes, "%s: %s\n", a.Name, line)
+		for _, line := range explain.AsidesOfApp(a) {
+			add(line)
 		}
 		for _, c := range a.Candidates {
-			if explain.LagWords(c) != "" && explain.Copier(d, &a) == trouble.ByUser && a.ShouldRun() && (a.Together == nil || a.Together[0] == a.Name) {
-				fmt.Fprintf(&notes, "%s: the data on %s is %s\n", a.Name, c.Node, explain.LagWords(c))
+			if explain.LagWords(c) != "" && explain.Copier(d, a) == trouble.ByUser && a.ShouldRun() && a.Group()[0] == a.Name {
+				add(fmt.Sprintf("the data on %s is %s", c.Node, explain.LagWords(c)))
 			}
 		}
 	}
-	ofApps := explain.Troubles(d).Where(func(t trouble.Trouble) bool { return d.FindApp(t.App) != nil })
-	notes.WriteString(troubleLines(ofApps, colours))
-	return colours.table("APP STATE NODE EPOCH START SINCE PID RESTARTS TIMEOUT NODES"+what, rows, tones) + notes.String() + jobTable(d, colours)
+	for _, line := range append(explain.NoteLines(notes), rules...) {
+		text += line + "\n"
+	}
+	return text
+}
+
+// repeatsStop reports whether the same order has stopped an earlier member of the app's group.
+func repeatsStop(d *status.Document, a *status.App) bool {
+	earlier := a.Together[:max(slices.Index(a.Together, a.Name), 0)]
+	return slices.ContainsFunc(earlier, func(name policy.App) bool {
+		b := d.FindApp(name)
+		return b != nil && b.Order.Is(policy.OrderStop) && b.Order.Sentence(d.Zone) == a.Order.Sentence(d.Zone)
+	})
 }
 
 func appRow(a *status.App) []string {
@@ -350,7 +372,7 @@ func appRow(a *status.App) []string {
 	} else if a.From != "" {
 		start += " from " + string(a.From)
 	}
-	return []string{string(a.Name), explain.AppStateText(a, time.Now()), owner, fmt.Sprint(a.Epoch), start, ago(time.Now(), a.Since.UTC()), pidText(a.PID), fmt.Sprint(a.Restarts), timeout, nodes}
+	return []string{string(a.Name), explain.AppStateText(a, time.Now()), owner, ago(time.Now(), a.Since.UTC()), fmt.Sprint(a.Restarts), nodes, start, fmt.Sprint(a.Epoch), pidText(a.PID), timeout}
 }
 
 // nodesColumn returns an app's list of nodes, as nodesColumnHelp explains it.

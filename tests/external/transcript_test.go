@@ -119,7 +119,7 @@ var varies = []struct {
 	{regexp.MustCompile(`\d{4}-\d\d-\d\dT[0-9:.]+Z`), "TIME"},
 	{regexp.MustCompile(`[UAO][A-Z2-7]{55}`), "KEY"},
 	{regexp.MustCompile(`\b\d+(\.\d+)?(µs|ms|s|m)\b`), "DURATION"},
-	{regexp.MustCompile(`\d+ MiB`), "SIZE"},
+	{regexp.MustCompile(`[\d.]+ [kMG]B`), "SIZE"},
 	{regexp.MustCompile(`rate by [+-]\d+`), "rate by N"},
 	{regexp.MustCompile(`fingerprint [0-9a-f]{16}`), "fingerprint F"},
 	{regexp.MustCompile(`(?m)^warning +protection:.*\n +hint: .*\n`), ""},
@@ -127,7 +127,7 @@ var varies = []struct {
 	{regexp.MustCompile(`(?m)^ +hint: (let the node write to a cgroup|free some space|start a time service).*$\n`), ""},
 	{regexp.MustCompile(`(led by|leader|NATS server:) (s[123]|\w+@\S+)`), "$1 ONE"},
 	{regexp.MustCompile(`(DURATION +\d+\.\d+\.\d+ +)\d+`), "${1}PID"},
-	{regexp.MustCompile(`(DURATION +)\d+( +\d+ +DURATION)`), "${1}PID$2"},
+	{regexp.MustCompile(`( \d+ +)\d+( +DURATION +program)`), "${1}PID$2"},
 	{regexp.MustCompile(`[ \t]+`), " "},
 }
 

@@ -26,7 +26,7 @@ func (c *cluster) answers(t *testing.T) {
 // knownAtRest checks that the status names a problem of b, that nothing stops the app for it, and that the status sees the repair.
 func (c *cluster) knownAtRest(t *testing.T, app, breaks, repair, words string) {
 	t.Helper()
-	process := "sudo regent apps | awk '$1 == \"" + app + "\" {print $3, $4}'"
+	process := "sudo regent why " + app + " | sed -n 1p | grep -oE 'on regent@[a-z]+, epoch [0-9]+'"
 	before := c.a.run(t, process)
 	c.b.asRoot(t, breaks)
 	c.a.fails(t, "sudo regent takeover "+app+" --to regent@b", words)

@@ -14,6 +14,7 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/manager/remote"
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/applying"
 	"github.com/regent/regent/policy/applying/rollout"
@@ -287,12 +288,12 @@ func (c *client) carryOut(ctx context.Context, doc *status.Document, plan rollou
 		moves.add(m.App, func() (string, error) {
 			moved, err := c.ApplyMove(ctx, doc, m.App, m.To)
 			if !moved {
-				return "", fmt.Errorf("%s: %w", m.App, err)
+				return "", appsError{[]policy.App{m.App}, err}
 			}
 			if err != nil {
 				return "", err
 			}
-			return fmt.Sprintf("%s has moved to %s", m.App, m.To), nil
+			return strings.TrimSuffix(fmt.Sprintf("%s has moved to %s\n%s", m.App, m.To, remote.StoppedMembersText(doc, m.App)), "\n"), nil
 		})
 	}
 	errs := append([]error{err}, c.runBatch(ctx, plan, starts)...)
@@ -301,7 +302,7 @@ func (c *client) carryOut(ctx context.Context, doc *status.Document, plan rollou
 	if slices.ContainsFunc(errs, leavesWork) || ctx.Err() != nil {
 		warnf(c.command, "the change may be half done. To finish it, run again: regent apply")
 	}
-	return cmp.Or(remote.Join(errs), remote.RequestError(explain.NodeForOrders(doc), "apply", context.Cause(ctx)))
+	return cmp.Or(remote.Join(mergeAlike(errs)), remote.RequestError(explain.NodeForOrders(doc), "apply", context.Cause(ctx)))
 }
 
 var errFailedBefore = errors.New("had failed before this command, and still does not start")
@@ -314,7 +315,7 @@ func (c *client) startAsPlanned(ctx context.Context, doc *status.Document, s rol
 			WithHint("remove the cause, or run: regent stop " + string(s.App))
 	}
 	if err != nil {
-		return "", fmt.Errorf("%s: %w", s.App, err)
+		return "", appsError{[]policy.App{s.App}, err}
 	}
 	return strings.TrimSuffix(outcome.Text, "\n"), nil
 }

@@ -5,6 +5,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access/requests"
 	"github.com/regent/regent/policy/applying/rollout"
+	"github.com/regent/regent/policy/status"
 )
 
 // stepsAtOnce keeps a login below its limit for the status. A step asks for it each second, and twice at its end.
@@ -72,6 +74,36 @@ func (c *client) runBatch(ctx context.Context, plan rollout.Plan, b batch) []err
 	}
 	printWhile(func(int) bool { return true })
 	return errs
+}
+
+// appsError is the error of the steps of some apps.
+type appsError struct {
+	apps []policy.App
+	err  error
+}
+
+func (e appsError) Error() string { return status.ListOf(e.apps) + ": " + e.err.Error() }
+
+func (e appsError) Unwrap() error { return e.err }
+
+// mergeAlike lets the apps whose steps have ended in the same way share one error. A timeout ends all steps so.
+func mergeAlike(errs []error) (merged []error) {
+	index := map[string]int{}
+	for _, err := range errs {
+		e, ok := errors.AsType[appsError](err)
+		if !ok {
+			merged = append(merged, err)
+			continue
+		}
+		if i, seen := index[e.err.Error()]; seen {
+			first, _ := errors.AsType[appsError](merged[i])
+			merged[i] = appsError{slices.Concat(first.apps, e.apps), first.err}
+			continue
+		}
+		index[e.err.Error()] = len(merged)
+		merged = append(merged, err)
+	}
+	return merged
 }
 
 // loginPace keeps commands within the rate that a node allows a login. On voters, the cookie is a login too.

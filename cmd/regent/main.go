@@ -33,6 +33,7 @@ func Main(ctx context.Context, args []string, in io.Reader, out, errOut io.Write
 	err := root.ExecuteContext(context.WithValue(ctx, waiterKey{}, w))
 	if w.target != nil {
 		w.stop()
+		w.addCause(err)
 		w.target.suggestNode(ctx, w.args, err)
 	}
 	if stderr, ok := root.ErrOrStderr().(*spool.Writer); ok {

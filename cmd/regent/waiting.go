@@ -3,9 +3,9 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -17,6 +17,7 @@ import (
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
@@ -35,6 +36,7 @@ type waiter struct {
 	target *target // nil if the command does not talk to a cluster
 	args   []string
 	stop   func()
+	last   remote.Holdup // of the latest look. Only watch uses it, until stop() has returned
 
 	mu     sync.Mutex
 	steps  []*remote.Wait
@@ -108,8 +110,8 @@ func (t *target) startWaiter(cmd *cobra.Command, args []string) {
 		return errOut.Write(p)
 	}))
 	w.target, w.args = t, args
-	notices, endless := cmd.ErrOrStderr(), runsUntilInterrupted(cmd)
-	w.stop = async.Start(ctx, func(ctx context.Context) { w.watch(ctx, notices, endless) })
+	stderr, endless := cmd.ErrOrStderr(), runsUntilInterrupted(cmd)
+	w.stop = async.Start(ctx, func(ctx context.Context) { w.watch(ctx, stderr, endless) })
 }
 
 func runsUntilInterrupted(cmd *cobra.Command) bool {
@@ -118,11 +120,9 @@ func runsUntilInterrupted(cmd *cobra.Command) bool {
 	return follow || watch || cmd.Name() == "remsh"
 }
 
-// timesInText matches times and durations. A reason is not new if only these have changed.
-var timesInText = regexp.MustCompile(`\b\d+:\d\d[\d:.]*|\b([\d.]+ ?(ms|s|min|m|h))+\b`)
-
 func (w *waiter) watch(ctx context.Context, out io.Writer, endless bool) {
-	var lastReason, lastHint string
+	told := notices{changes: explain.Told{}}
+	var lastHint string
 	var wasConnected bool
 	for pause := noticeAfter; bus.Sleep(ctx, pause); pause = noticeEvery {
 		c, steps := w.current()
@@ -130,18 +130,64 @@ func (w *waiter) watch(ctx context.Context, out io.Writer, endless bool) {
 		if len(steps) == 0 && (c == nil || endless) || slices.ContainsFunc(steps, func(s *remote.Wait) bool { return s.ForUser }) {
 			continue
 		}
-		reason := w.reason(ctx, c, steps)
-		same := timesInText.ReplaceAllString(reason, "")
+		s := w.subjectOf(steps)
+		holdup := s.holdup(ctx, c)
 		now, left := w.current()
-		if over := len(steps) > 0 && len(left) == 0; over || reason == "" || ctx.Err() != nil || now != c || same == lastReason {
+		if over := len(steps) > 0 && len(left) == 0; over || ctx.Err() != nil || now != c {
 			continue
 		}
-		lastReason = same
-		if hint := howToEnd(w.target.command, wasConnected, w.target.timeout); hint == lastHint {
-			printError(out, "waiting for "+reason, "")
-		} else {
-			printError(out, "waiting for "+reason, hint)
-			lastHint = hint
+		if len(steps) > 0 {
+			w.last = holdup
+		}
+		for _, line := range told.news(s, holdup) {
+			hint := howToEnd(w.target.command, wasConnected, w.target.timeout)
+			if hint == lastHint {
+				printError(out, "waiting for "+line, "")
+			} else {
+				printError(out, "waiting for "+line, hint)
+				lastHint = hint
+			}
+		}
+	}
+}
+
+// notices remembers what a command has said, so that it names each change once.
+type notices struct {
+	changes  explain.Told
+	obstacle string // of the last look. One that has ended and comes back is news again
+	hasBegun bool
+}
+
+func (n *notices) news(s subject, h remote.Holdup) (lines []string) {
+	before := n.obstacle
+	n.obstacle = explain.WithoutTimes(h.Obstacle)
+	switch {
+	case h.Obstacle == "" && s.step != "" && !s.isExpected:
+		lines = n.changes.News(append([]explain.Awaited{{After: s.step}}, h.Changes...))
+	case h.Obstacle == "":
+		lines = n.changes.News(h.Changes)
+	case n.obstacle != before:
+		lines = []string{h.Obstacle}
+	}
+	if len(lines) == 0 && !n.hasBegun && !s.isExpected {
+		lines = []string{s.String()}
+	}
+	n.hasBegun = n.hasBegun || len(lines) > 0
+	return lines
+}
+
+// addCause completes the error of a command whose time is over with what it has waited for. Call it after stop().
+func (w *waiter) addCause(err error) {
+	const changesMax = 3 // apps with the same words count as one
+	e, ok := errors.AsType[*remote.Error](err)
+	switch {
+	case !ok || !errors.Is(err, remote.ErrTimeout):
+	case w.last.Obstacle != "":
+		e.Err = fmt.Errorf("%w. It still waits for %s", e.Err, w.last.Obstacle)
+	case len(w.last.Changes) > 0:
+		e.Err = fmt.Errorf("%w. It still waits for %s", e.Err, status.JoinFirst(explain.AwaitedLines(w.last.Changes), changesMax, "; "))
+		if app := w.last.Changes[0].App; app != "" {
+			e.Hint = strings.TrimPrefix(e.Hint+". To see why it waits, run: regent why "+string(app), ". ")
 		}
 	}
 }
@@ -164,40 +210,55 @@ func howToEnd(cmd *cobra.Command, connected bool, timeout time.Duration) string 
 	return "press Ctrl-C to stop waiting, or set a limit with --timeout DUR. " + after
 }
 
-// reason asks the cluster why the command has not finished. The result completes "waiting for".
-func (w *waiter) reason(ctx context.Context, c *client, steps []*remote.Wait) string {
-	what, nodes, app := w.subject(steps)
-	if c == nil {
-		return what
-	}
-	if slices.ContainsFunc(steps, func(s *remote.Wait) bool { return s.Expected }) {
-		return c.AwaitedCopies(ctx)
-	}
-	return c.WhyWaiting(ctx, what, nodes, app)
+// subject is what a command waits for, as far as it knows that itself.
+type subject struct {
+	step       string // completes "waiting for"; may be empty
+	nodes      []node.Name
+	apps       []policy.App
+	isExpected bool // see remote.Wait
 }
 
-// subject returns what the command waits for, from its steps or else from its first argument.
-func (w *waiter) subject(steps []*remote.Wait) (what string, nodes []node.Name, app policy.App) {
-	for _, s := range steps {
-		what, app = cmp.Or(s.Text, what), cmp.Or(s.App, app)
-		if s.Node != "" && !slices.Contains(nodes, s.Node) {
-			nodes = append(nodes, s.Node)
+// subjectOf takes the apps from the steps, or else from the command's first argument.
+func (w *waiter) subjectOf(steps []*remote.Wait) (s subject) {
+	for _, step := range steps {
+		s.step = cmp.Or(step.Text, s.step)
+		s.isExpected = s.isExpected || step.Expected
+		if step.Node != "" && !slices.Contains(s.nodes, step.Node) {
+			s.nodes = append(s.nodes, step.Node)
+		}
+		if step.App != "" && !slices.Contains(s.apps, step.App) {
+			s.apps = append(s.apps, step.App)
 		}
 	}
-	slices.Sort(nodes)
-	if use := strings.Fields(w.target.command.Use); app == "" && len(use) > 1 && use[1] == "APP" && len(w.args) > 0 {
-		app = policy.App(w.args[0])
+	slices.Sort(s.nodes)
+	if use := strings.Fields(w.target.command.Use); len(s.apps) == 0 && len(use) > 1 && use[1] == "APP" && len(w.args) > 0 {
+		s.apps = []policy.App{policy.App(w.args[0])}
 	}
+	return s
+}
+
+// String completes "waiting for".
+func (s subject) String() string {
 	switch {
-	case what != "":
-	case app != "" && len(nodes) > 0:
-		what = fmt.Sprintf("%s to finish the command for %s", status.Join(nodes, ", "), app)
-	case len(nodes) > 0:
-		what = status.Join(nodes, ", ") + " to finish the command"
-	default:
-		what = "the cluster"
+	case s.step != "":
+		return s.step
+	case len(s.nodes) == 0:
+		return "the cluster"
+	case len(s.apps) == 0:
+		return status.ListOf(s.nodes) + " to finish the command"
 	}
-	return what, nodes, app
+	return fmt.Sprintf("%s to finish the command for %s", status.ListOf(s.nodes), status.ListOf(s.apps))
+}
+
+// holdup asks the cluster why the command has not finished. The client is nil without a connection.
+func (s subject) holdup(ctx context.Context, c *client) remote.Holdup {
+	switch {
+	case c == nil:
+		return remote.Holdup{}
+	case s.isExpected:
+		return c.AwaitedCopies(ctx)
+	}
+	return c.WhyWaiting(ctx, s.String(), s.nodes, s.apps)
 }
 
 // progress shows on standard error what happens in package remote.

@@ -61,7 +61,7 @@ func TestWaitingCommandSaysEachNewReason(t *testing.T) {
 		return nil
 	}
 	expect := waiting(t, "start", "myapp", "--on", "node1@lxw", "--server", c.url)
-	expect("regent: waiting for node1@lxw to finish the command for myapp. ")
+	expect("regent: waiting for myapp to start")
 	expect("hint: press Ctrl-C to stop waiting, or set a limit with --timeout DUR. The cluster may keep working")
 	c.mu.Lock()
 	c.quorum = false

@@ -113,6 +113,8 @@ func movesText(before, after *status.Document, n node.Name) string {
 		case now == nil || now.Node == was.Node || was.Node != n && (was.Node != "" || now.From != n):
 		case now.Node == "":
 			fmt.Fprintf(&text, "%s has left %s, and runs nowhere. See: regent why %[1]s\n", was.Name, n)
+		case now.StoppedAlone:
+			text.WriteString(staysStoppedText(now))
 		default:
 			fmt.Fprintf(&text, "%s has moved to %s%s\n", was.Name, now.Node, lagText(&was, now.Node))
 		}

@@ -25,8 +25,44 @@ func (start) do(ctx context.Context, o *Order) error {
 		return err
 	}
 	after := o.c.statusAfter(ctx, o.Before)
-	o.say("%s", startedText(o.App, after.FindApp(o.App)))
+	o.say("%s%s", startedText(o.App, after.FindApp(o.App)), runningMembersText(after, o.App))
 	return nil
+}
+
+// runningMembersText returns a line about the rest of an app's group, or "". The status may be nil.
+func runningMembersText(doc *status.Document, app policy.App) string {
+	a := doc.FindApp(app)
+	if a == nil {
+		return ""
+	}
+	others := slices.DeleteFunc(slices.Clone(a.Together), func(name policy.App) bool {
+		member := doc.FindApp(name)
+		return name == app || member == nil || member.State != status.AppRunning
+	})
+	if len(others) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("running with %s: %s\n", app, status.ListOf(others))
+}
+
+// StoppedMembersText returns a line for each member of an app's group that a move does not start.
+func StoppedMembersText(doc *status.Document, app policy.App) (text string) {
+	a := doc.FindApp(app)
+	if a == nil {
+		return ""
+	}
+	for _, name := range a.Together {
+		text += staysStoppedText(doc.FindApp(name))
+	}
+	return text
+}
+
+// staysStoppedText returns "" unless an operator has stopped this member alone. The app may be nil.
+func staysStoppedText(a *status.App) string {
+	if a == nil || !a.StoppedAlone {
+		return ""
+	}
+	return fmt.Sprintf("%s stays stopped. To start it, run: regent start %[1]s\n", a.Name)
 }
 
 // startedText says where an app runs. a is nil if no node has answered after the start.

@@ -61,7 +61,7 @@ func (t takeover) await(ctx context.Context, o *Order) error {
 	if err := o.c.awaitClients(ctx, o.Before, o.App, to); err != nil {
 		return err
 	}
-	o.say("%s taken over by %s%s\n", o.App, to, lagText(o.app(), to))
+	o.say("%s taken over by %s%s\n%s", o.App, to, lagText(o.app(), to), StoppedMembersText(o.Before, o.App))
 	return nil
 }
 

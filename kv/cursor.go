@@ -7,37 +7,59 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/audit/incident"
 	"github.com/regent/regent/policy/audit/notice"
 	"github.com/regent/regent/policy/node"
 )
 
-// "regent notify" remembers in the bucket how far it has sent the history.
+// "regent notify" remembers in the bucket what it has sent.
 
-const cursorPrefix = "notify."
+const (
+	cursorPrefix = "notify."
+	bookSuffix   = ".incidents"
+)
 
-// ReadCursor returns the cursor of a receiver, or nil if there is none that can be read.
+// ReadCursor returns the cursor of a receiver of single events, or nil if there is none that can be read.
 func (s *Store) ReadCursor(ctx context.Context, name string) (*notice.Cursor, policy.Revision, error) {
-	value, rev, err := s.ReadKey(ctx, cursorPrefix+node.Token(name))
-	if err != nil || value == nil {
-		return nil, rev, err
-	}
-	var c notice.Cursor
-	switch err := decodeKnown(value, &c); {
-	case errors.Is(err, ErrNewer):
-		return nil, rev, wrap(err, "cursor %s", name)
-	case err != nil:
-		return nil, rev, nil
-	}
-	return &c, rev, nil
+	return readOfReceiver[notice.Cursor](ctx, s, cursorPrefix+node.Token(name))
 }
 
 // WriteCursor replaces a cursor if it has the expected revision. It returns the new revision, or 0 if another process was first.
 func (s *Store) WriteCursor(ctx context.Context, name string, c notice.Cursor, expect policy.Revision) (policy.Revision, error) {
-	value, err := policy.EncodeJSON(c)
+	return s.writeOfReceiver(ctx, cursorPrefix+node.Token(name), c, expect)
+}
+
+// ReadBook is ReadCursor for a receiver of incidents.
+func (s *Store) ReadBook(ctx context.Context, name string) (*incident.Book, policy.Revision, error) {
+	return readOfReceiver[incident.Book](ctx, s, cursorPrefix+node.Token(name)+bookSuffix)
+}
+
+// WriteBook is WriteCursor for a receiver of incidents.
+func (s *Store) WriteBook(ctx context.Context, name string, b incident.Book, expect policy.Revision) (policy.Revision, error) {
+	return s.writeOfReceiver(ctx, cursorPrefix+node.Token(name)+bookSuffix, b, expect)
+}
+
+func readOfReceiver[R any](ctx context.Context, s *Store, key string) (*R, policy.Revision, error) {
+	value, rev, err := s.ReadKey(ctx, key)
+	if err != nil || value == nil {
+		return nil, rev, err
+	}
+	var record R
+	switch err := decodeKnown(value, &record); {
+	case errors.Is(err, ErrNewer):
+		return nil, rev, wrap(err, "read %s", key)
+	case err != nil:
+		return nil, rev, nil
+	}
+	return &record, rev, nil
+}
+
+func (s *Store) writeOfReceiver(ctx context.Context, key string, record any, expect policy.Revision) (policy.Revision, error) {
+	value, err := policy.EncodeJSON(record)
 	if err != nil {
 		return 0, err
 	}
-	rev, _, err := s.CASKey(ctx, cursorPrefix+node.Token(name), value, expect, "") // a refused write has no revision
+	rev, _, err := s.CASKey(ctx, key, value, expect, "") // a refused write has no revision
 	return rev, err
 }
 

@@ -9,6 +9,8 @@ if [ "$1" = configure ] && [ -z "$2" ] && [ ! -e "$config" ] && [ ! -L "$config"
 fi
 [ -d /run/systemd/system ] || exit 0
 systemctl daemon-reload
+# The notifier loses nothing in a restart, and an old one would repeat what the new ones send.
+systemctl try-restart regent-notify || true
 if systemctl is-active --quiet regent; then
 	echo "The node still runs the old version of regent. On one machine at a time, run: systemctl restart regent"
 elif [ ! -e /etc/regent/cookie ]; then

@@ -37,23 +37,20 @@ func newNotify() *cobra.Command {
 	var f notifyFlags
 	cmd := &cobra.Command{
 		Use:   "notify (--webhook URL | -- COMMAND [ARG…])",
-		Short: "Send events to a webhook or a command, until Ctrl-C",
-		Long: `Sends the important events of the cluster to a webhook, or runs a command for each. The receiver
-gets one JSON object: as the body of a POST, or on the command's standard input.
+		Short: "Send incidents to a webhook or a command, until Ctrl-C",
+		Long: `Sends one message when a trouble has failed "regent status --check" for a while, and one when it has
+ended. Troubles with one cause are one incident. Your own drains, moves and applies give no message,
+unless they go wrong. The level says whether to get up: critical, warning, info, or ok for the end.
 
-Run the same line on every machine with a voter. Only one of them sends each event. If the receiver
-is down, the cluster keeps the events, and they are sent later, in their order.
+The receiver gets one JSON object: as the body of a POST, or on the command's standard input.
+
+Run the same line on every machine with a voter. Only one of them sends each message. If the receiver
+is down, the cluster keeps the messages, and they are sent later, in their order.
 
 Without a quorum the machines can't agree on a sender. Each of them then sends quorum_lost,
 with "possible_duplicate": true.
 
-By default, these events are sent:
-  ` + status.Join(notice.DefaultTypes[:5], ", ") + `,
-  ` + status.Join(notice.DefaultTypes[5:10], ", ") + `,
-  ` + status.Join(notice.DefaultTypes[10:], ", ") + `
-
-The default leaves out the success of a job, and a "regent run" that somebody has stopped.
-With --events, you get every event of the types that you name.`,
+With --events, you get no incidents, but every event of the types that you name.`,
 		Example: `  regent notify --webhook https://chat.example/hooks/oncall
   regent notify --webhook https://chat.example/hooks/oncall --format mattermost --test
   regent notify --events failover,node_down -- ./page-me.sh`,
@@ -61,12 +58,12 @@ With --events, you get every event of the types that you name.`,
 		RunE: f.execute,
 	}
 	fs := cmd.Flags()
-	fs.StringVar(&f.webhook, "webhook", "", "post each event to `URL` (default $REGENT_WEBHOOK, which other users can't see)")
+	fs.StringVar(&f.webhook, "webhook", "", "post each message to `URL` (default $REGENT_WEBHOOK, which other users can't see)")
 	fs.StringVar((*string)(&f.format), "format", string(notice.JSON), "the `FORMAT` that the webhook expects: json, slack or mattermost")
-	fs.StringSliceVar(&f.events, "events", nil, "send these `TYPES` of events, or all; separate them by commas")
-	fs.StringVar((*string)(&f.Filter.App), "app", "", "send only events of `APP`")
+	fs.StringSliceVar(&f.events, "events", nil, "send single events of these `TYPES`, or all; separate them by commas")
+	fs.StringVar((*string)(&f.Filter.App), "app", "", "send only what concerns `APP`")
 	fs.StringVar(&f.Name, "name", "", "processes with the same `NAME` share the work (default: a hash of the receiver and the filters)")
-	fs.BoolVar(&f.test, "test", false, "send one test event, and exit")
+	fs.BoolVar(&f.test, "test", false, "send one test message, and exit")
 	f.bindLogin(cmd)
 	return cmd
 }
@@ -85,7 +82,7 @@ func (f *notifyFlags) execute(cmd *cobra.Command, command []string) (err error) 
 	if f.Host, _ = os.Hostname(); f.test {
 		ctx, cancel := context.WithTimeout(cmd.Context(), notice.SendMax)
 		defer cancel()
-		if err := f.Receiver(ctx, notice.New(f.cluster, f.Host, notice.TestEvent(time.Now()), time.Now(), false)); err != nil {
+		if err := f.Receiver(ctx, notice.MessageOf(notice.TestEvent(time.Now())).Notice(f.cluster, f.Host, time.Now(), false)); err != nil {
 			return err
 		}
 		return printf(cmd, "the receiver has taken the test event\n")
@@ -119,7 +116,10 @@ func (f *notifyFlags) execute(cmd *cobra.Command, command []string) (err error) 
 func (f *notifyFlags) defaultName(command []string) string {
 	types := f.Filter.Types
 	if len(f.events) == 0 {
-		types = types[:10]
+		types = []audit.EventType{ // what the first release sent by default
+			audit.NodeDown, audit.Failover, audit.SlowFailover, audit.Takeover, audit.AppExited, audit.AppStartFailed,
+			audit.Fenced, audit.StoreStalled, audit.CleanupFailed, audit.DoubleOwner,
+		}
 	}
 	return fmt.Sprintf("%.8x", sha256.Sum256(fmt.Appendf(nil, "%q", []any{f.webhook, command, types, f.Filter.App})))
 }
@@ -149,9 +149,7 @@ func (f *notifyFlags) chooseReceiver(command []string) error {
 }
 
 func (f *notifyFlags) chooseEvents() error {
-	if len(f.events) == 0 {
-		f.Filter.Types, f.OnlyTrouble = notice.DefaultTypes, true
-	}
+	f.Events = len(f.events) > 0
 	for _, name := range f.events {
 		switch kind := audit.EventType(name); {
 		case name == "all":

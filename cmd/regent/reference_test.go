@@ -103,6 +103,10 @@ func TestEachTroubleHasOneAlert(t *testing.T) {
 	}
 	leftOut := map[trouble.Level][]string{}
 	for _, r := range trouble.Table {
+		alert := cmp.Or(r.Alert, alertOf(r.Level))
+		if want := fmt.Sprintf("{severity: %s}", r.Kind.Severity()); alert != trouble.NoAlert && !strings.Contains(rules[alert], want) {
+			t.Errorf("%s: the alert %s lacks %s, which regent notify would send", r.Kind, alert, want)
+		}
 		if r.Alert == "" {
 			continue
 		}

@@ -25,8 +25,8 @@ func TestOwnClaimWithoutAnAnswerMakesNoDuplicate(t *testing.T) {
 		cancel()
 		for winner, want := range map[policy.Nonce][]bool{"self": {false, true}, "other": {true, true}} {
 			var got []bool
-			s := newSender(Options{Name: string(winner), Self: "self", Logger: slog.New(slog.DiscardHandler),
-				Receiver: func(_ context.Context, n notice.Notice) error { got = append(got, n.Duplicate); return nil }})
+			s := &eventSender{courier: newCourier(Options{Name: string(winner), Self: "self", Logger: slog.New(slog.DiscardHandler),
+				Receiver: func(_ context.Context, n notice.Notice) error { got = append(got, n.Duplicate); return nil }})}
 			s.client = remote.Client{Service: service.Client{Conn: nc, Cluster: "test"}}
 			e := audit.Event{Seq: 5, Type: audit.AppExited}
 			if _, err := s.sendStored(ended, e, notice.Position{}); err == nil {

@@ -92,7 +92,7 @@ func Command(args []string, output io.Writer) Receiver {
 		body, _ := json.Marshal(n) // a command is no chat, and gets the text as it is
 		cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = bytes.NewReader(append(body, '\n')), output, output, time.Second
 		cmd.Env = append(slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "REGENT_COOKIE=") }),
-			"REGENT_EVENT_TYPE="+string(n.Type), "REGENT_EVENT_TEXT="+n.Text)
+			"REGENT_EVENT_TYPE="+string(n.Type), "REGENT_EVENT_LEVEL="+string(n.Level), "REGENT_EVENT_TEXT="+n.Text)
 		killGroupOnCancel(cmd)
 		switch err := cmd.Run(); {
 		case err == nil, errors.Is(err, exec.ErrWaitDelay):

@@ -35,7 +35,7 @@ func TestRetryAfterInSecondsOrAsADate(t *testing.T) {
 func TestNothingIsSentDuringRetryAfter(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		var posts []time.Time
-		s := &sender{refusedSince: map[string]time.Time{}, Options: Options{Logger: slog.New(slog.DiscardHandler)}}
+		s := &eventSender{courier: newCourier(Options{Logger: slog.New(slog.DiscardHandler)})}
 		s.Receiver = func(context.Context, notice.Notice) error {
 			posts = append(posts, time.Now())
 			return retryAfter(time.Minute)

@@ -2,13 +2,12 @@ package notify
 
 import (
 	"context"
+	"log/slog"
 	"time"
 
-	"github.com/regent/regent/bus"
 	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/audit/notice"
-	"github.com/regent/regent/policy/candidate"
 )
 
 // losses writes the event singleton_lost. A last candidate can't report its own death, and there may be no node.
@@ -18,7 +17,14 @@ type losses struct {
 	written audit.Seen
 }
 
-func (l *losses) report(ctx context.Context, c remote.Client, read notice.Position) error {
+// report only logs an error, which must not hold up the messages.
+func (l *losses) report(ctx context.Context, c remote.Client, read notice.Position, log *slog.Logger) {
+	if err := l.write(ctx, c, read); err != nil && ctx.Err() == nil {
+		log.Warn("could not check the singletons", "err", err)
+	}
+}
+
+func (l *losses) write(ctx context.Context, c remote.Client, read notice.Position) error {
 	began := time.Now()
 	if began.Before(l.lookAt) {
 		return nil
@@ -46,34 +52,3 @@ func (l *losses) report(ctx context.Context, c remote.Client, read notice.Positi
 
 // readPause limits the load on a store with many singletons: each one costs a read.
 const readPause = 20 * time.Millisecond
-
-// isNeedless applies notice.IsNeedless. It waits once, for a standby that may take over.
-func (s *sender) isNeedless(ctx context.Context, e audit.Event) (_ bool, err error) {
-	for waited := false; s.OnlyTrouble; waited = true {
-		var all []candidate.Stored
-		if notice.NeedsRecords(e) {
-			if all, err = s.client.Store().ReadSingletons(ctx); err != nil {
-				return false, err
-			}
-		}
-		needless, wait := notice.IsNeedless(e, all)
-		if needless && e.Type == audit.NodeDown { // the death is sent, unless its replacement is safe in the history
-			loss, _, _ := notice.RecordOf(e, all).Loss()
-			_, err := s.client.History().Append(ctx, loss)
-			return err == nil, nil
-		}
-		if wait == 0 || waited || !bus.Sleep(ctx, wait+pollEvery/10) {
-			return needless, ctx.Err()
-		}
-	}
-	return false, nil
-}
-
-// skip reports whether the next event may follow. The records change, so another process could judge e otherwise later.
-// The cursor therefore moves past an event that was judged by them.
-func (s *sender) skip(ctx context.Context, e audit.Event, stored notice.Position) (bool, error) {
-	if !notice.NeedsRecords(e) {
-		return true, nil
-	}
-	return s.write(ctx, notice.Cursor{Done: stored})
-}

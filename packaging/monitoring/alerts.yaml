@@ -1,6 +1,7 @@
 # Alert rules for Prometheus. docs/monitoring.md says how to install them.
 # Scrape all nodes of a cluster in one job, whose name begins with "regent". Use one job for each cluster.
 #
+# The severity of an alert is the level that "regent notify" gives the same trouble.
 # One cause fires one alert. For example, a lost quorum stops all apps, but only RegentNoQuorum fires.
 # Several rules ask only the nodes with a quorum, because a node that is cut off sees too little.
 # If a target has its own label app or node, Prometheus renames that of regent to exported_app or exported_node. The rules undo that.
@@ -61,7 +62,7 @@ groups:
           min by (job, app) (label_replace(regent_app_ended, "app", "$1", "exported_app", "(.+)") and on (job, instance) regent_quorum == 1) == 1
           unless on (job, app) label_replace(regent_app_wanted, "app", "$1", "exported_app", "(.+)") == 1
         for: 1m
-        labels: {severity: warning}
+        labels: {severity: info}
         annotations:
           summary: "{{ $labels.app }} has ended by itself, and stays stopped"
           description: "Run: regent start {{ $labels.app }}. If its work is done, run: regent stop {{ $labels.app }}"
@@ -95,8 +96,11 @@ groups:
           summary: "{{ $labels.node }} can't take over {{ $labels.app }} now ({{ $labels.reason }})"
           description: "Run: regent why {{ $labels.app }}"
 
+      # RegentTroubleNotice fires for files that only differ.
       - alert: RegentOldFile
-        expr: max by (job, node, kind) (label_replace(regent_old_file, "node", "$1", "exported_node", "(.+)"))
+        expr: |
+          max by (job, node, kind) (label_replace(regent_old_file, "node", "$1", "exported_node", "(.+)"))
+          and on (job, node) label_replace(regent_trouble{kind="files_wrong"}, "node", "$1", "exported_node", "(.+)")
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -195,7 +199,7 @@ groups:
         expr: |
           max by (job, kind, app, node) (
             label_replace(label_replace(
-              regent_trouble{level="notice", kind!~"files_differ|ended"},
+              regent_trouble{level="notice", kind!~"ended"},
             "app", "$1", "exported_app", "(.+)"), "node", "$1", "exported_node", "(.+)")
             and on (job, instance) regent_quorum == 1
           )

@@ -42,6 +42,7 @@ func clusterTroubles(d *status.Document) trouble.List {
 	f.absentNodes()
 	f.leases()
 	f.versions()
+	f.monitoring()
 	f.logins()
 	f.openServer()
 	return f.found

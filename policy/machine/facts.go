@@ -42,7 +42,8 @@ type facts struct {
 	outage  outage
 	absence absence
 
-	wardenFails   bool // only for display
+	wardenFails   bool              // only for display
+	monitoring    status.Monitoring // the same
 	slowFailovers uint64
 	proofsIgnored uint64 // see Status.ProofsIgnored
 

@@ -64,9 +64,10 @@ type Heartbeat struct {
 	Config     *policy.Files   `json:"config,omitempty"`   // for display, and for missed.go
 	Heard      []Echo          `json:"heard,omitempty"`    // only while the node runs a distributed app
 
-	WardenFails bool           `json:"warden_fails,omitempty"` // only for display
-	Remarks     status.Remarks `json:"remarks,omitempty"`
-	FileSystems []FileSystem   `json:"file_systems,omitempty"`
+	WardenFails bool              `json:"warden_fails,omitempty"` // only for display
+	Monitoring  status.Monitoring `json:"monitoring,omitzero"`    // the same
+	Remarks     status.Remarks    `json:"remarks,omitempty"`
+	FileSystems []FileSystem      `json:"file_systems,omitempty"`
 
 	Rest    lease.Consent   `json:"rest,omitempty"`     // "yes" lets other nodes replace renewals by pulses
 	Short   policy.Duration `json:"short,omitempty"`    // the short lease in the node's files
@@ -275,7 +276,7 @@ func (m *Machine) details() Heartbeat {
 		Identity: m.bucket.identity, Memory: m.disk.Remembers(), Vouches: m.mayWrite(),
 		Disk: m.cfg.Disk, CopyOf: m.cfg.CopyOf, Overdue: m.lease.Asks(m.now), Answers: m.lease.Answers(m.now),
 		Config: m.filesReport(), Waiting: m.waitingFor(), BadDisk: m.hasBadDisk(), Held: m.heldMoves(), WardenFails: m.wardenFails,
-		Remarks: m.remarks.Shown(), FileSystems: m.fileSystems, Rest: m.consentToRest(),
+		Remarks: m.remarks.Shown(), FileSystems: m.fileSystems, Rest: m.consentToRest(), Monitoring: m.monitoring,
 	}
 	b.flagFeatures()
 	if l := m.cfg.Lease; l.Short > 0 && !m.cfg.Hidden {

@@ -201,3 +201,11 @@ func (in WardenChecked) apply(m *Machine) {
 		m.markChanged()
 	}
 }
+
+// MonitoringSeen says how this machine is monitored. The machine only shows it.
+type MonitoringSeen status.Monitoring
+
+func (in MonitoringSeen) apply(m *Machine) {
+	m.monitoring = status.Monitoring(in)
+	m.markChanged()
+}

@@ -111,7 +111,7 @@ func (m *display) selfStatus() status.Node {
 		Name: m.cfg.Self, State: status.NodeUp, Hidden: m.cfg.Hidden,
 		Session: m.lease.Holder(), Since: policy.Time(m.cfg.Since), Version: m.cfg.Version,
 		PID: m.cfg.PID, LeaseMS: m.cfg.Lease.TTL.Milliseconds(), BadDisk: m.hasBadDisk(), WardenFails: m.wardenFails,
-		Remarks: m.remarks.Shown(),
+		Remarks: m.remarks.Shown(), Monitoring: m.monitoring,
 	}
 	if rec := m.self.liveSession(); rec != nil && rec.Process == m.cfg.Process {
 		m.showLease(&s, rec, &m.told)
@@ -153,7 +153,7 @@ func (m *display) nodeStatus(mb *member) (status.Node, bool) {
 	s := status.Node{
 		Name: mb.name, State: status.NodeDown, Hidden: mb.heartbeat.Hidden,
 		Session: mb.heartbeat.Session, Since: mb.heartbeat.Since, Version: mb.heartbeat.Version, BadDisk: mb.isUp() && mb.heartbeat.BadDisk,
-		WardenFails: mb.isUp() && mb.heartbeat.WardenFails, Remarks: mb.remarks(),
+		WardenFails: mb.isUp() && mb.heartbeat.WardenFails, Remarks: mb.remarks(), Monitoring: mb.heartbeat.Monitoring,
 	}
 	rec := mb.value.Node
 	if rec != nil && (mb.process == "" || mb.heartbeat.Session == "" && rec.Process == mb.process) {

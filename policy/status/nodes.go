@@ -42,4 +42,29 @@ type Node struct {
 
 	WardenFails bool    `json:"warden_fails,omitempty"` // it starts wardens, but none keeps running
 	Remarks     Remarks `json:"remarks,omitempty"`
+
+	Monitoring Monitoring `json:"monitoring,omitzero"` // of a node that is down: as it was
+}
+
+// Monitoring says how people hear of a machine's troubles.
+type Monitoring struct {
+	Notifier Presence `json:"notifier"` // a process of "regent notify" runs on the node's machine
+	HTTP     Presence `json:"http"`     // the node serves the page and the metrics
+}
+
+// Presence is empty for a node that has only just booted, and for one of 0.6.0.
+type Presence string
+
+// The presences.
+const (
+	Present Presence = "yes"
+	Missing Presence = "no"
+)
+
+// PresenceOf returns Present or Missing.
+func PresenceOf(isThere bool) Presence {
+	if isThere {
+		return Present
+	}
+	return Missing
 }

@@ -23,6 +23,9 @@ const (
 	Drained       Kind = "drained"
 	FilesWrong    Kind = "files_wrong"
 	FilesDiffer   Kind = "files_differ"
+	NoNotifier    Kind = "no_notifier"
+	FewNotifiers  Kind = "few_notifiers"
+	NoHTTP        Kind = "no_http"
 )
 
 // The replicas of the records, and people's logins.
@@ -164,7 +167,10 @@ var Table = []Row{
 	{Kind: Paused, Level: Degraded, Topic: "pause", Meaning: "`regent pause` holds automatic moves"},
 	{Kind: Drained, Level: Degraded, Topic: "drain", Alert: NoAlert, Meaning: "a node is drained"},
 	{Kind: FilesWrong, Level: Degraded, Topic: "configuration files", Alert: "RegentOldFile", Meaning: "the files of a node are broken, outdated, or differ where they must not"},
-	{Kind: FilesDiffer, Level: Notice, Topic: "configuration files", Alert: "RegentOldFile", Meaning: "a node's files differ from what runs, or from other nodes' files"},
+	{Kind: FilesDiffer, Level: Notice, Topic: "configuration files", Meaning: "a node's files differ from what runs, or from other nodes' files"},
+	{Kind: NoNotifier, Level: Degraded, Topic: "monitoring", Meaning: "`regent notify` runs beside most voters, but not beside this one"},
+	{Kind: FewNotifiers, Level: Notice, Topic: "monitoring", Meaning: "`regent notify` runs, but not beside most voters"},
+	{Kind: NoHTTP, Level: Degraded, Topic: "monitoring", Meaning: "most voters have the flag `--http`, but this one lacks it"},
 
 	{Kind: ReplicaDown, Level: Degraded, Topic: "replicas", Meaning: "a replica of the records has been silent for 20 s"},
 	{Kind: ReplicaBehind, Level: Degraded, Topic: "replicas", Meaning: "a replica of the records has lagged for 20 s"},

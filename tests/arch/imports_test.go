@@ -27,7 +27,7 @@ var folders = []folder{
 
 	{"manager/remote", "reads a cluster and gives it commands, as a client", []string{"policy/...", "bus/...", "kv"}},
 	{"manager/web", "serves the page in the browser, and a node's metrics", []string{"policy/...", "bus/service", "kv", "manager/remote"}},
-	{"manager/notify", "sends events to a webhook or a command", []string{"policy/...", "bus", "kv", "manager/remote"}},
+	{"manager/notify", "sends incidents or events to a webhook or a command", []string{"policy/...", "bus", "kv", "manager/remote"}},
 
 	{samehost, "knows the processes of this host", []string{"policy/..."}},
 	{app + "pause", "lets an instance stand still for a copy", nil},

@@ -242,7 +242,7 @@ func TestAlertRules(t *testing.T) {
 		fires(step[1])
 	}
 
-	s.config = strings.Replace(good, `"1000"`, `"2000"`, 1)
+	s.config = good + "no_such_key: 1\n"
 	s.configure(shopNodes...)
 	fires("RegentOldFile")
 	s.config = good

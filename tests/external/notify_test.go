@@ -105,7 +105,7 @@ func TestNotify(t *testing.T) {
 	move("node3") // too early for the receiver
 	s.waitEvents(`takeover +web +node3`)
 	first, second := send(webhook...), send(webhook...)
-	send("--app", "web", "--", "sh", "-c", `{ echo "$REGENT_EVENT_TEXT"; cat; } >>notices`)
+	send("--app", "web", "--events", "takeover", "--", "sh", "-c", `{ echo "$REGENT_EVENT_TEXT"; cat; } >>notices`)
 	move("node2")
 	p.gets(t, "takeover node2")
 

@@ -232,7 +232,7 @@ func TestDefaultConfiguration(t *testing.T) {
 	m.awaits(t, property("StatusText"), "regent@alone runs no app")
 	m.refuses(t, "sudo regent init /dev/stdin", "servers: [regent@alone]", "already belongs to a cluster: /var/lib/regent")
 	m.run(t, block.FindStringSubmatch(read(t, "docs/monitoring.md")[strings.Index(read(t, "docs/monitoring.md"), "<!-- on a"):])[3])
-	m.awaits(t, "sudo journalctl -u regent-notify", "ready: events from now on")
+	m.awaits(t, "sudo journalctl -u regent-notify", "ready: messages from now on")
 	m.run(t, "sudo systemctl stop regent")
 	equal(t, "the result of the stop", m.run(t, property("Result")), "success")
 

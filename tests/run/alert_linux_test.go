@@ -48,7 +48,8 @@ func (w *world) checkAlerts(admin string) {
 	stopped := w.start(run("solo", "-- ./app"))
 	w.started(1)
 	for range 2 {
-		w.start(`regent notify -- sh -c 'echo "$REGENT_EVENT_TYPE $REGENT_EVENT_TEXT" >>alerts'`).says("ready")
+		w.start(`regent notify --events app_start_failed,app_exited,singleton_lost,failover -- ` +
+			`sh -c '[ $REGENT_EVENT_LEVEL = info ] || echo "$REGENT_EVENT_TYPE $REGENT_EVENT_TEXT" >>alerts'`).says("ready")
 	}
 	want := "^"
 	sends := func(pattern string) {
@@ -111,7 +112,7 @@ func (w *world) checkAlerts(admin string) {
 	w.start(run("solo", "-- ./app '' 'exit 3'")).exits(3, "does not renew its lease. Waiting")
 	w.started(3)
 	w.checkSays("", 2, "^solo has failed .* exit code 3")
-	sends("node_down .*\nfailover .*\napp_exited .*exit code 3")
+	sends("failover .*\napp_exited .*exit code 3")
 	w.shows("regent verify", "no violation")
 }
 
@@ -124,6 +125,18 @@ func TestCrashLoopFailsTheCheck(t *testing.T) {
 	}
 	w.start(w.run + "-- ./app")
 	w.checkSays("", 2, " is in a crash loop: the command has failed 3 times")
+}
+
+func TestAFailedSingletonIsAnIncident(t *testing.T) {
+	rig.Slow(t)
+	w := newWorld(t)
+	w.ownNATS(server.Options{JetStream: true})
+	w.start(runLine("job")+"--once -- false").exits(1, "")
+	w.start(`regent notify -- sh -c 'echo "$REGENT_EVENT_TYPE $REGENT_EVENT_TEXT" >>alerts'`).says("ready")
+	wait.Seeing(t, "the message comes", func() (string, bool) {
+		text := w.read("alerts")
+		return text, strings.HasPrefix(text, "singleton_failed CRITICAL, get up (cluster default): Clients can't use job. job has failed")
+	})
 }
 
 func TestAlertsWithoutNodes(t *testing.T) {

@@ -22,7 +22,7 @@ type chatBody struct {
 func bodyOf(t *testing.T, f Format, detail string) (b chatBody) {
 	t.Helper()
 	e := audit.Event{Type: audit.AppExited, App: "web", Node: "n1@all", Detail: detail}
-	if err := json.Unmarshal(f.Body(New("c", "h", e, time.Time{}, false)), &b); err != nil {
+	if err := json.Unmarshal(f.Body(MessageOf(e).Notice("c", "h", time.Time{}, false)), &b); err != nil {
 		t.Fatal(err)
 	}
 	return b

@@ -1,4 +1,4 @@
-// Package notice (not for users) decides what "regent notify" sends, and which of its processes sends it.
+// Package notice (not for users) has the messages of "regent notify", and decides which of its processes sends one.
 //
 // All processes with the same receiver share one Cursor in the store. A process claims an event by writing the cursor, and
 // only then sends the event. Without a quorum nobody can write, so each process reports the loss by itself.
@@ -12,25 +12,27 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
-	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // Notice is what a receiver gets.
 type Notice struct {
-	Schema    int             `json:"schema"`
-	ID        string          `json:"id"` // stays the same if an event is sent again
-	Cluster   string          `json:"cluster"`
-	Time      time.Time       `json:"time"`
-	Type      audit.EventType `json:"type"`
-	App       policy.App      `json:"app"`
-	Node      node.Name       `json:"node"`
-	From      node.Name       `json:"from"`
-	Epoch     policy.Epoch    `json:"epoch"`
-	Text      string          `json:"text"`   // a sentence for people
-	Sender    string          `json:"sender"` // the machine that has sent the notice
-	Duplicate bool            `json:"possible_duplicate"`
+	Schema    int              `json:"schema"`
+	ID        string           `json:"id"`       // stays the same if a message is sent again
+	Incident  string           `json:"incident"` // the same in all messages of one incident; empty for a single event
+	Level     trouble.Severity `json:"level"`
+	Cluster   string           `json:"cluster"`
+	Time      time.Time        `json:"time"`
+	Type      audit.EventType  `json:"type"`
+	App       policy.App       `json:"app"`
+	Node      node.Name        `json:"node"`
+	From      node.Name        `json:"from"`
+	Epoch     policy.Epoch     `json:"epoch"`
+	Text      string           `json:"text"`   // for people
+	Sender    string           `json:"sender"` // the machine that has sent the notice
+	Duplicate bool             `json:"possible_duplicate"`
 }
 
 // These types are not in the history. Every receiver gets them.
@@ -40,6 +42,9 @@ const (
 	EventsLost audit.EventType = "events_lost" // the history has dropped events before they were sent
 	Refused    audit.EventType = "refused"     // stands in for an event that the receiver keeps refusing
 	Test       audit.EventType = "test"
+
+	// Resolved ends an incident. Its other messages have the kind of a trouble as their type.
+	Resolved audit.EventType = "resolved"
 )
 
 // IsOwn reports whether "regent notify" itself makes the events of this type.
@@ -52,25 +57,8 @@ func TestEvent(now time.Time) audit.Event {
 	return audit.Event{Time: now, Type: Test, Detail: "this is a test of regent notify"}
 }
 
-// DefaultTypes are the events that a person on call wants to know of. Add new ones at the end: the first ten
-// are a part of the default name of a receiver.
-var DefaultTypes = []audit.EventType{
-	audit.NodeDown, audit.Failover, audit.SlowFailover, audit.Takeover, audit.AppExited, audit.AppStartFailed,
-	audit.Fenced, audit.StoreStalled, audit.CleanupFailed, audit.DoubleOwner, audit.SingletonLost,
-	audit.JobFailed, audit.JobInterrupted, audit.JobMissed, audit.JobOverdue, audit.JobRecovered, audit.AppFrozen, audit.DataLost, audit.AnnounceFailed,
-}
-
 // RefusalMax is how long the receiver may refuse one event before it gets a StandIn.
 const RefusalMax = 30 * time.Second
-
-// StandIn returns an event without the details of e, which come from apps and may be what the receiver refuses. If the receiver
-// takes it, the receiver is not down, and e must no longer hold up the later events.
-func StandIn(e audit.Event) audit.Event {
-	kind := e.Type
-	e.Detail, e.Who = "", nil
-	e.Type, e.Detail = Refused, fmt.Sprintf("the receiver has refused an event of the type %s: %s. Run: regent events", kind, explain.EventText(e))
-	return e
-}
 
 // A node stores an event within storedMax, unless there is no quorum. Only events older than that are sent from a node's own file.
 const storedMax = 4 * time.Second
@@ -81,40 +69,6 @@ func MaySendEarly(e audit.Event, now time.Time) bool { return now.Sub(e.Time) > 
 // MayHaveComeEarly reports whether some process may have sent a stored event from a node's own file. A death is in no such file.
 func MayHaveComeEarly(e audit.Event, stored Position) bool {
 	return stored.Time.Sub(e.Time) > storedMax && !e.ReportsDeath()
-}
-
-// lateAfter is the age from which a text says when the event has happened. A chat shows only when the text has arrived.
-const lateAfter = 5 * time.Second
-
-// New returns the notice of an event.
-func New(cluster, sender string, e audit.Event, now time.Time, duplicate bool) Notice {
-	n := Notice{
-		Schema: 1, ID: IDOf(e), Cluster: cluster, Time: e.Time.UTC(), Type: e.Type, App: e.App, Node: e.Node, From: e.From, Epoch: e.Epoch,
-		Text: explain.EventText(e), Sender: sender, Duplicate: duplicate,
-	}
-	if IsOwn(e.Type) {
-		n.Text = e.Detail
-	}
-	const textMax = 2000
-	policy.ShortenTexts([]*string{&n.Text}, textMax)
-	if now.Sub(e.Time) > lateAfter {
-		cluster += ", at " + n.Time.Format(status.TimeFormat)
-	}
-	if n.Text = fmt.Sprintf("Cluster %s: %s", cluster, status.OneLine(n.Text)); duplicate {
-		n.Text += " (from " + sender + ", possible duplicate)"
-	}
-	return n
-}
-
-// IDOf returns the ID of an event's notice.
-func IDOf(e audit.Event) string {
-	switch {
-	case e.Process == "":
-		return fmt.Sprintf("%s-%d", e.Type, e.Time.UnixMilli())
-	case e.Type == Refused:
-		return e.ID() + "-refused"
-	}
-	return e.ID()
 }
 
 // Position is a place in the history. The time shows whether the history was replaced since then.
@@ -148,6 +102,12 @@ func (c Cursor) Free(self policy.Nonce, unchanged time.Duration) bool {
 // Claim returns the cursor to write before the event at seq is sent. It also reports whether the receiver may have that event.
 func (c Cursor) Claim(self policy.Nonce, done Position, seq uint64) (_ Cursor, duplicate bool) {
 	return Cursor{Done: done, By: self, Tried: seq}, c.Tried == seq
+}
+
+// IsFarBehind reports whether the cursor should move past unwanted events, so that nobody reads them again.
+func (c Cursor) IsFarBehind(read Position) bool {
+	const skippedMax = 1000
+	return read.Seq >= c.Done.Seq+skippedMax || read.Time.Sub(c.Done.Time) > time.Hour
 }
 
 // Release returns the cursor to write after a failed attempt, so that another machine can try.

@@ -46,7 +46,8 @@ func TestAnElectionIsNoOutage(t *testing.T) {
 }
 
 func TestTextIsOneShortLine(t *testing.T) {
-	n := New("prod", "h", audit.Event{Type: audit.AppExited, App: "web", Node: "a@h", Detail: "\x1b[2J\n" + strings.Repeat("x", 60_000)}, time.Time{}, true)
+	e := audit.Event{Type: audit.AppExited, App: "web", Node: "a@h", Detail: "\x1b[2J\n" + strings.Repeat("x", 60_000)}
+	n := MessageOf(e).Notice("prod", "h", time.Time{}, true)
 	if len(n.Text) > 2200 || strings.ContainsAny(n.Text, "\x1b\n") || !strings.HasSuffix(n.Text, "(from h, possible duplicate)") {
 		t.Errorf("the text has %d bytes: %.100q", len(n.Text), n.Text)
 	}
@@ -63,8 +64,8 @@ func TestEventsFromANodesFileAreMarkedTwice(t *testing.T) {
 
 func TestStandInHasNoTextOfTheApp(t *testing.T) {
 	e := audit.Event{Type: audit.AppExited, App: "web", Node: "a@h", Detail: "<script>", Process: "p", N: 7}
-	n := New("prod", "h", StandIn(e), e.Time.Add(time.Hour), false)
-	if n.ID != "p-7-refused" || n.Text != "Cluster prod, at 0001-01-01 00:00:00 UTC: the receiver has refused an event of the type app_exited: web exited on a@h. Run: regent events" {
+	n := MessageOf(e).StandIn().Notice("prod", "h", e.Time.Add(time.Hour), false)
+	if n.ID != "p-7-refused" || n.Text != "Cluster prod, at 0001-01-01 00:00:00 UTC: the receiver has refused a message of the type app_exited about web on a@h. Run: regent events" {
 		t.Errorf("%+v", n)
 	}
 }

@@ -71,6 +71,18 @@ func files(state policy.FileState) func(cluster) {
 	}
 }
 
+// monitored gives the first nodes something that the others lack.
+func monitored(m status.Monitoring, count int) func(cluster) {
+	return func(c cluster) {
+		for i := range c.Nodes {
+			c.Nodes[i].Monitoring = status.Monitoring{Notifier: status.Missing, HTTP: status.Missing}
+			if i < count {
+				c.Nodes[i].Monitoring = m
+			}
+		}
+	}
+}
+
 func remark(kind trouble.Kind) func(cluster) {
 	return func(c cluster) { c.n2.Remarks = status.Remarks{{App: "web", Kind: kind, Text: "a cause. Its way out"}} }
 }
@@ -110,6 +122,10 @@ var examples = map[trouble.Kind]func(cluster){
 	trouble.Drained:     func(c cluster) { c.n2.Drain = &policy.Order{Verb: policy.OrderDrain, Name: "n2@h"} },
 	trouble.FilesWrong:  files(policy.FilesBroken),
 	trouble.FilesDiffer: files(policy.FilesChanged),
+
+	trouble.NoNotifier:   monitored(status.Monitoring{Notifier: status.Present}, 2),
+	trouble.FewNotifiers: monitored(status.Monitoring{Notifier: status.Present}, 1),
+	trouble.NoHTTP:       monitored(status.Monitoring{HTTP: status.Present}, 2),
 
 	trouble.AppDown:         func(c cluster) { c.stop(status.AppFailed, status.CauseFailed) },
 	trouble.AppChanging:     func(c cluster) { c.stop(status.AppFailingOver, status.CauseProof) },

@@ -1,0 +1,193 @@
+// Package incident (not for users) turns the troubles of a cluster into few messages: one when an incident begins, and one
+// when it ends. An incident is all troubles that have one cause.
+//
+// Each process of "regent notify" has a Watch, which knows how long each trouble has lasted. The processes share one Book
+// in the store, which knows what has been said. A process changes the Book only if nobody else has, so each message is made once.
+package incident
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/audit/notice"
+	"github.com/regent/regent/policy/explain"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
+)
+
+// Book is the value of the key notify.NAME.incidents. Its cursor says up to where the history has been read, and who sends
+// the first message of the outbox.
+type Book struct {
+	notice.Cursor
+
+	Born     policy.Time `json:"born"`               // keeps IDs apart if the bucket is lost
+	Count    uint64      `json:"count"`              // of all incidents so far
+	Opened   policy.Time `json:"opened,omitempty"`   // when the last one got its number
+	Messages uint64      `json:"messages,omitempty"` // how many have left the outbox
+
+	// Seer is the node whose status has shown the open incidents. Nodes may see different troubles. If each process
+	// asked its own node, one would end the incident that another keeps opening.
+	Seer node.Name `json:"seer,omitempty"`
+
+	Open   []Incident       `json:"open,omitempty"`
+	Ended  []Ending         `json:"ended,omitempty"` // within flapTime
+	Facts  []Fact           `json:"facts,omitempty"`
+	Outbox []notice.Message `json:"outbox,omitempty"`
+}
+
+// Incident is one of which the receiver has been told.
+type Incident struct {
+	ID    string           `json:"id"`
+	Began policy.Time      `json:"began"`
+	Level trouble.Severity `json:"level"` // of the last message
+	Told  int              `json:"told"`  // the number of its messages
+
+	Lead     Key    `json:"lead"` // the trouble in the first line of the last message
+	LeadText string `json:"lead_text"`
+	Named    []Key  `json:"named"`            // the troubles that were there at a message
+	Joined   []Key  `json:"joined,omitempty"` // those that have come since
+
+	InCare  bool `json:"in_care,omitempty"` // it is about a node on which an admin works
+	Lowered bool `json:"lowered,omitempty"` // a message has lowered its level
+	Flaps   bool `json:"flaps,omitempty"`   // it has come and gone twice within flapTime
+}
+
+// Key identifies a trouble while its text changes.
+type Key struct {
+	Kind trouble.Kind `json:"kind"`
+	App  policy.App   `json:"app,omitempty"`
+	Node node.Name    `json:"node,omitempty"` // only if the trouble belongs to that node, and does not move with the app
+}
+
+// Ending remembers an incident that is over.
+type Ending struct {
+	Lead Key         `json:"lead"`
+	At   policy.Time `json:"at"`
+}
+
+// Fact is an event that people must hear of, although it leaves no trouble behind. It waits for the message of its incident.
+type Fact struct {
+	Type  audit.EventType `json:"type"`
+	App   policy.App      `json:"app,omitempty"`
+	Node  node.Name       `json:"node,omitempty"`
+	From  node.Name       `json:"from,omitempty"`
+	Epoch policy.Epoch    `json:"epoch,omitempty"`
+	Text  string          `json:"text"`
+}
+
+// FactTypes are the events that make a Fact.
+var FactTypes = []audit.EventType{audit.DataLost, audit.DoubleOwner}
+
+// These limits keep the Book within one message of NATS.
+const (
+	outboxMax = 50
+	factsMax  = 300
+	lineMax   = 400 // bytes
+)
+
+// NewBook returns the Book of a receiver that has had all events up to a position.
+func NewBook(now time.Time, done notice.Position) Book {
+	return Book{Cursor: notice.Cursor{Done: done}, Born: policy.TimeOf(now)}
+}
+
+// Clone returns a Book that shares no memory with b.
+func (b Book) Clone() Book {
+	b.Open = slices.Clone(b.Open)
+	for i := range b.Open {
+		b.Open[i].Named = slices.Clone(b.Open[i].Named)
+		b.Open[i].Joined = slices.Clone(b.Open[i].Joined)
+	}
+	b.Ended = slices.Clone(b.Ended)
+	b.Facts = slices.Clone(b.Facts)
+	b.Outbox = slices.Clone(b.Outbox)
+	return b
+}
+
+// Note keeps an event of FactTypes for a message.
+func (b *Book) Note(e audit.Event) {
+	b.keep(Fact{Type: e.Type, App: e.App, Node: e.Node, From: e.From, Epoch: e.Epoch, Text: short(explain.EventText(e))})
+}
+
+// NoteGap says that the history has dropped events before they were read.
+func (b *Book) NoteGap(lost uint64) {
+	b.keep(Fact{Type: notice.EventsLost, Text: fmt.Sprintf("the history has dropped %s before they were read", status.Counted(int(lost), "event"))})
+}
+
+func (b *Book) keep(f Fact) {
+	isAlike := func(old Fact) bool { // each node raises the alarm of two owners
+		return f.Type == audit.DoubleOwner && old.Type == f.Type && old.App == f.App
+	}
+	if len(b.Facts) < factsMax && !slices.ContainsFunc(b.Facts, isAlike) {
+		b.Facts = append(b.Facts, f)
+	}
+}
+
+// takeFacts removes the facts that fit, and returns them.
+func (b *Book) takeFacts(fits func(Fact) bool) (taken []Fact) {
+	for _, f := range b.Facts {
+		if fits(f) {
+			taken = append(taken, f)
+		}
+	}
+	b.Facts = slices.DeleteFunc(b.Facts, fits)
+	return taken
+}
+
+// nextID returns the ID that the next incident gets.
+func (b *Book) nextID() string { return fmt.Sprintf("%x-%d", int64(b.Born), b.Count+1) }
+
+func (b *Book) takeID(now time.Time) string {
+	id := b.nextID()
+	b.Count++
+	b.Opened = policy.TimeOf(now)
+	return id
+}
+
+// post queues a message. If the receiver has been down for so long that the outbox is full, the second oldest message says
+// that some are missing. The oldest one may be on its way.
+func (b *Book) post(m notice.Message) {
+	if len(b.Outbox) >= outboxMax {
+		gap := b.Outbox[2]
+		b.Outbox = slices.Replace(b.Outbox, 1, 3, notice.Message{
+			ID: gap.ID + "-lost", Incident: gap.ID + "-lost", Time: gap.Time, Type: notice.EventsLost, Level: trouble.Warning,
+			Text: "the receiver has been down, and messages up to this time were dropped. Run: regent events",
+		})
+	}
+	b.Outbox = append(b.Outbox, m)
+}
+
+// Next returns the message to send, and its number. Nobody should get up for an incident that has ended meanwhile.
+func (b *Book) Next() (_ notice.Message, number uint64, ok bool) {
+	if len(b.Outbox) == 0 {
+		return notice.Message{}, 0, false
+	}
+	m := b.Outbox[0]
+	isOpen := slices.ContainsFunc(b.Open, func(in Incident) bool { return in.ID == m.Incident })
+	m.Over = m.Level == trouble.Critical && m.Type != audit.DoubleOwner && !isOpen
+	return m, b.Messages + 1, true
+}
+
+// Sent removes the message with this number, unless another process has done so.
+func (b *Book) Sent(number uint64) {
+	if number != b.Messages+1 || len(b.Outbox) == 0 {
+		return
+	}
+	b.Messages++
+	b.Outbox = b.Outbox[1:]
+	b.Cursor = notice.Cursor{Done: b.Done}
+}
+
+func (in *Incident) keys() []Key { return slices.Concat(in.Named, in.Joined) }
+
+// short cuts a text from an app or a machine, so that the advice after it stays in sight.
+func short(text string) string {
+	if len(text) <= lineMax {
+		return text
+	}
+	return strings.ToValidUTF8(text[:lineMax], "") + "…"
+}

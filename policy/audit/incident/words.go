@@ -1,0 +1,168 @@
+package incident
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/audit/notice"
+	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
+)
+
+// What does a message say? Its first line has what clients notice, the cause, and the next step. The level is put before it
+// when it is sent.
+
+const (
+	namesMax = 5 // in one sentence
+	linesMax = 4 // of facts, and of further troubles
+)
+
+func (w *Watch) troubleMessage(in *Incident, lead *sighting, members []*sighting, facts []Fact, ended string) notice.Message {
+	t := lead.trouble
+	m := w.message(in, audit.EventType(lead.Kind), in.Level)
+	m.App = t.App
+	m.Node = t.Node
+	effect := w.effect(lead, members)
+	if len(facts) > 0 {
+		effect += ", and the last writes may be lost"
+		m.Type = audit.DataLost
+		m.App = facts[0].App
+		m.Node = facts[0].Node
+		m.From = facts[0].From
+		m.Epoch = facts[0].Epoch
+	}
+	lines := []string{fmt.Sprintf("%s. %s. %s", effect, short(t.Text), short(t.Advice))}
+	if ended != "" {
+		lines = append(lines, "This has ended: "+ended)
+	}
+	lines = append(lines, factLines(facts)...)
+	lines = append(lines, furtherLines(lead, members)...)
+	m.Text = strings.Join(lines, "\n")
+	return m
+}
+
+func (w *Watch) message(in *Incident, kind audit.EventType, level trouble.Severity) notice.Message {
+	return notice.Message{ID: fmt.Sprintf("%s-%d", in.ID, in.Told), Incident: in.ID, Time: w.now.UTC(), Type: kind, Level: level}
+}
+
+// effect says what clients notice.
+func (w *Watch) effect(lead *sighting, members []*sighting) string {
+	appsOf := func(fits func(*sighting) bool) (apps []policy.App) {
+		for _, s := range members {
+			if fits(s) && s.App != "" && !slices.Contains(apps, s.App) {
+				apps = append(apps, s.App)
+			}
+		}
+		return apps
+	}
+	isDown := func(s *sighting) bool {
+		return s.severity() == trouble.Critical || s.Kind == trouble.Ended || s.Kind == trouble.SingletonEnded
+	}
+	stumbles := func(s *sighting) bool {
+		return slices.Contains([]trouble.Kind{
+			trouble.Crashing, trouble.CrashesRecur, trouble.Unhealthy, trouble.LocalCopyDown, trouble.DiskFull, trouble.Container, trouble.SecondHolder,
+		}, s.Kind)
+	}
+	if apps := appsOf(isDown); len(apps) > 0 {
+		return "Clients can't use " + names(apps)
+	}
+	if apps := appsOf(stumbles); len(apps) > 0 {
+		return fmt.Sprintf("Clients of %s may see errors", names(apps))
+	}
+	if apps := w.failedOver(lead); len(apps) > 0 {
+		return fmt.Sprintf("Clients of %s are served again after a failover", names(apps))
+	}
+	return "Clients notice nothing of this"
+}
+
+// failedOver returns the apps that have left the node of a trouble since that began.
+func (w *Watch) failedOver(s *sighting) (apps []policy.App) {
+	for _, a := range w.doc.Apps {
+		isRecent := a.Since.UTC().After(s.first.Add(-aftermath)) // the status may have come late, and clocks differ
+		if s.isRoot() && a.From == s.Node && a.StartType == policy.StartFailover && a.State == status.AppRunning && isRecent {
+			apps = append(apps, a.Name)
+		}
+	}
+	return apps
+}
+
+func names(apps []policy.App) string { return status.JoinFirst(apps, namesMax, ", ") }
+
+func furtherLines(lead *sighting, members []*sighting) []string {
+	var others trouble.List
+	for _, s := range members {
+		if s.trouble.Sentence() != lead.trouble.Sentence() {
+			others = append(others, s.trouble)
+		}
+	}
+	var lines []string
+	for _, t := range others.Distinct() {
+		lines = append(lines, short(t.Text)+". "+short(t.Advice))
+	}
+	return firstLines(lines, "regent status --check")
+}
+
+func factLines(facts []Fact) []string {
+	var lines []string
+	for _, f := range facts {
+		lines = append(lines, f.Text)
+	}
+	return firstLines(lines, "regent events")
+}
+
+func firstLines(lines []string, command string) []string {
+	if len(lines) <= linesMax+1 {
+		return lines
+	}
+	return append(lines[:linesMax:linesMax], fmt.Sprintf("For %d more, run: %s", len(lines)-linesMax, command))
+}
+
+func (w *Watch) endMessage(in *Incident, facts []Fact) notice.Message {
+	m := w.message(in, notice.Resolved, trouble.Resolved)
+	m.App = in.Lead.App
+	m.Node = in.Lead.Node
+	gone := w.goneFor(in.Lead)
+	for _, k := range in.keys() {
+		gone = min(gone, w.goneFor(k))
+	}
+	lasted := max(w.now.Sub(in.Began.UTC())-gone, time.Second).Round(time.Second)
+	rest := "All is well, so there is nothing to do"
+	switch a := w.doc.FindApp(in.Lead.App); {
+	case len(w.present) > 0:
+		rest = "Something else still fails the check. See: regent status --check"
+	case a != nil && a.State == status.AppStopped:
+		rest = fmt.Sprintf("All is well, but %s is stopped. To start it, run: regent start %[1]s", a.Name)
+	}
+	first := fmt.Sprintf("This has ended after %v: %s. %s", lasted, in.LeadText, rest)
+	m.Text = strings.Join(append([]string{first}, factLines(facts)...), "\n")
+	return m
+}
+
+func (w *Watch) factMessage(id string, facts []Fact) notice.Message {
+	f := facts[0]
+	if i := slices.IndexFunc(facts, func(f Fact) bool { return f.Type == audit.DoubleOwner }); i >= 0 {
+		f = facts[i]
+	}
+	m := w.message(&Incident{ID: id, Told: 1}, f.Type, notice.LevelOf(f.Type))
+	m.App = f.App
+	m.Node = f.Node
+	m.From = f.From
+	m.Epoch = f.Epoch
+	first := "Clients notice nothing of this. Events are missing, and one may have told of lost data. See: regent status --check"
+	switch f.Type {
+	case audit.DoubleOwner:
+		first = fmt.Sprintf("Clients of %s may reach two instances. A node has seen two owners. Run: regent verify", f.App)
+	case audit.DataLost:
+		var apps []policy.App
+		for _, f := range facts {
+			apps = append(apps, f.App)
+		}
+		first = fmt.Sprintf("Clients of %s may miss their last writes. To find those files, run: regent aside", names(slices.Compact(status.Sorted(apps))))
+	}
+	m.Text = strings.Join(append([]string{first}, factLines(facts)...), "\n")
+	return m
+}

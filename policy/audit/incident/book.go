@@ -6,6 +6,7 @@
 package incident
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -62,6 +63,10 @@ type Key struct {
 	Kind trouble.Kind `json:"kind"`
 	App  policy.App   `json:"app,omitempty"`
 	Node node.Name    `json:"node,omitempty"` // only if the trouble belongs to that node, and does not move with the app
+}
+
+func (k Key) compare(other Key) int {
+	return cmp.Or(cmp.Compare(k.Kind, other.Kind), cmp.Compare(k.App, other.App), cmp.Compare(k.Node, other.Node))
 }
 
 // Ending remembers an incident that is over.

@@ -54,8 +54,11 @@ func (c care) observe(d *status.Document, now time.Time) {
 			c[n.Name] = careOfNode{max(old.patience, forRestart), now}
 		}
 	}
-	hasCaughtUp := func(_ node.Name, n careOfNode) bool { return now.Sub(n.last) > aftermath } // with its copies
-	maps.DeleteFunc(c, hasCaughtUp)
+	for _, name := range slices.Sorted(maps.Keys(c)) {
+		if now.Sub(c[name].last) > aftermath { // its copies have had time to catch up
+			delete(c, name)
+		}
+	}
 }
 
 // patienceFor ignores the care of nodes.

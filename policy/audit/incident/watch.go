@@ -71,7 +71,11 @@ func (w *Watch) Observe(d *status.Document, now time.Time) {
 			seen[k] = true
 		}
 	}
-	maps.DeleteFunc(w.sightings, func(_ Key, s *sighting) bool { return now.Sub(s.last) > flapCalm })
+	for _, k := range slices.SortedFunc(maps.Keys(w.sightings), Key.compare) {
+		if now.Sub(w.sightings[k].last) > flapCalm {
+			delete(w.sightings, k)
+		}
+	}
 	slices.SortStableFunc(w.present, func(a, b *sighting) int { return cmp.Compare(a.rank(), b.rank()) })
 }
 

@@ -316,7 +316,7 @@ func (r *recipeTrial) awaitCopiesAfter(t *testing.T, after time.Time) (reached t
 	wait.Seeing(t, "both standbys have a new copy", func() (string, bool) {
 		time.Sleep(time.Second) // the ages have whole seconds
 		asked := time.Now()
-		out, _ := r.a.tryAs("root", "regent status | grep '^"+r.app+": '")
+		out, _ := r.a.tryAs("root", "regent status | grep -E '^([^ ]+, )*"+r.app+"(, [^ ]+)*: '") // members of a group share a line
 		ages := copyAge.FindAllStringSubmatch(out, -1)
 		var oldest time.Duration
 		for _, found := range ages {

@@ -39,7 +39,7 @@ apps:
 	}
 	m.Ready(clients, "web")
 	says(0, `^all is well\n$`, "status --check")
-	says(0, `(?s)node1@lxw +up +\w+ +\S+ +`+fmt.Sprint(nodes[0].PID)+` +web\n.*web +running .* normal +\w+ +\d+ +0 +1s`, "status")
+	says(0, `(?s)node1@lxw +up +\w+ +\S+ +`+fmt.Sprint(nodes[0].PID)+` +web\n.*web +running +node1@lxw +\w+ +0 .* normal +1 +\d+ +1s`, "status")
 	says(0, `web would move to node2@lxw, and be down for 1s to 9s`, "why web --without node1@lxw")
 	says(0, `(?s)the quorum would be lost.*web +no_home`, "plan --down node2@lxw,node3@lxw")
 	says(1, `Did you mean "node1@lxw"`, "plan --down node1@lwx")

@@ -44,14 +44,19 @@ func (e Example) AddTo(config string) string {
 	return strings.NewReplacer("distributed:\n", distributed, "apps:\n", "apps:\n"+apps).Replace(config)
 }
 
-// varies matches what differs from run to run: times, addresses, versions, durations, PIDs, and who leads or answers.
-var varies = regexp.MustCompile(`\d{4}-\d\d-\d\d[T ][\d:.]+|\d+(\.\d+){2,}(:\d+)?|\b(\d+(\.\d+)? ?(ms|s|m))+\b( +\d+ )?|(leader|led by|seen by|quorum:) [\w@]+`)
+// varies matches what differs from run to run: times, addresses, versions, durations, and who leads or answers.
+var varies = regexp.MustCompile(`\d{4}-\d\d-\d\d[T ][\d:.]+|\d+(\.\d+){2,}(:\d+)?|\b(\d+(\.\d+)? ?(ms|s|m))+\b|(leader|led by|seen by|quorum:) [\w@]+`)
 
-var pidAfterVersion = regexp.MustCompile(`# # \d+`)
+// A PID follows the version in the table of nodes. In the table of apps, it stands between the epoch and the timeout.
+var (
+	pidOfNode = regexp.MustCompile(`# # \d+`)
+	pidOfApp  = regexp.MustCompile(`( \d+) \d+ #`)
+)
 
 func masked(text string) string {
 	text = strings.Join(strings.Fields(varies.ReplaceAllString(text, " # ")), " ")
-	return pidAfterVersion.ReplaceAllString(text, "# #")
+	text = pidOfNode.ReplaceAllString(text, "# #")
+	return pidOfApp.ReplaceAllString(text, "$1 # #")
 }
 
 // Shows reports whether a command has done what the page shows. There, "…" stands for any text.

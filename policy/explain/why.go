@@ -270,7 +270,7 @@ var causeWords = map[status.Cause]wording{
 	status.CauseAwaited:        {"{awaited} comes earlier in the list and is up, but {app} was not started there", "Run: regent start {app}"},
 	status.CauseReserved:       {"{next} has asked to run {app}, so the other nodes wait", toWatch},
 	status.CauseFailed:         {"{app} failed on every node where it was started. The nodes try again after a delay", "To try at once, run: regent reset {app}"},
-	status.CauseCleanup:        {"the cleanup of {app} has failed, and no other node can run the app", "Do the work of the cleanup by hand, then run: regent reset {app}"},
+	status.CauseCleanup:        {"the cleanup of {app} has failed, and no other node can run the app", "Repair what its error names, then run: regent reset {app}"},
 	status.CauseNobody:         {"no node of the list can run {app} now", "To check the nodes, run: regent doctor"},
 	status.CauseFirstCandidate: {"{app} runs under regent run, and {owner} was the first candidate to claim it", "To move it, stop that process. To see its history, run: regent events --app {app}"},
 	status.CauseNoCandidate:    {"{app} ran under regent run, and no machine runs it now", "To see its history, run: regent events --app {app}"},

@@ -9,7 +9,6 @@ import (
 	"github.com/regent/regent/policy/appdata"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/machine"
-	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/trouble"
 )
 
@@ -19,9 +18,10 @@ func (n *Node) newStorage() *storage.Copies {
 		Self: n.Name(), Open: func() (storage.Store, error) { return n.store.Bucket() }, Log: n.log,
 		HasLease: func() bool { return n.agent.Fence() > clock{}.Now() },
 		Highest:  func(app policy.App) policy.Epoch { return n.runners.Copies.Steering(app).Highest },
-		GivenUp:  func(app policy.App) node.Name { return n.agent.GivenUp(app) },
-		Lost: func(app policy.App, epoch policy.Epoch, loss appdata.Loss) {
-			n.agent.Note(audit.Event{Type: audit.DataLost, App: app, Node: n.Name(), From: loss.Holder, Epoch: epoch, Detail: loss.String(), Warning: true})
+		GivenUp:  func(app policy.App) appdata.Parting { return n.agent.LastStart(app).GivenUp },
+		Group:    func(app policy.App) []policy.App { return n.agent.LastStart(app).Together },
+		Lost: func(app policy.App, epoch policy.Epoch, loss appdata.GroupLoss) {
+			n.agent.Note(audit.Event{Type: audit.DataLost, App: app, Node: n.Name(), From: loss.Span().Holder, Epoch: epoch, Detail: loss.String(), Warning: true})
 		},
 		Remark: func(app policy.App, text string) {
 			n.agent.Post(machine.Remarked{App: app, Kind: trouble.Stamp, Text: text})

@@ -31,7 +31,7 @@ func TestRoutineWorkLeavesAnAppWithItsData(t *testing.T) {
 		s.runWithCopies()
 		s.lose("n1@h")
 		s.runs("web", "n2@h")
-		s.does("events", 0, "data_lost", "has written on n1@h between 2000-", "covers only what the app had written to its files")
+		s.does("events", 0, "data_lost", "what was written on n1@h between 2000-", "and later writes if that node was only cut off")
 		s.Nodes["n1@h"].Link.Mend()
 		time.Sleep(30 * time.Second)
 		s.copy("n2@h", "n1@h", "n3@h")
@@ -326,6 +326,17 @@ func TestTheDataOfAJobHoldsTheAppThatItFollows(t *testing.T) {
 		s.does("why web", 0, "waits for n1@h", "--on n2@h")
 		s.does("accept db --on n2@h --yes", 0)
 		s.does("trigger web", 0, "n2@h")
+	})
+}
+
+func TestAGroupReportsItsLossOnce(t *testing.T) {
+	tellOfCopies(t, "with: [db]}, db: {data: 'DIR/db', max_lag: 1m", func(s *copies) {
+		s.check(os.MkdirAll(s.dir("n1@h")+"/db/rows", 0o755))
+		s.runWithCopies()
+		s.lose("n1@h")
+		s.runs("web", "n2@h")
+		s.hasLost(1)
+		s.does("events", 0, "the files of db, web may lack what was written on n1@h", "if that node was only cut off")
 	})
 }
 

@@ -1,10 +1,6 @@
 package appdata
 
 import (
-	"fmt"
-	"time"
-
-	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 )
 
@@ -44,58 +40,4 @@ func (r Record) mayHold(self node.Name, f Found) bool {
 		return true
 	}
 	return !known || r.flaw(f) == ""
-}
-
-// Loss is the span of time whose writes a start leaves behind. Both times are by the clocks of the owners.
-type Loss struct {
-	Dir    string
-	Holder node.Name
-	From   policy.Time // 0: the directory is no copy of the app's data
-	To     policy.Time
-}
-
-// Losses returns what a start that Begin allows will lack.
-func Losses(r Record, s Start, found []Found) (all []Loss) {
-	r, found = AsSeen(r, found)
-	for _, f := range found {
-		if !r.lacksWrites(s.Node, f) {
-			continue
-		}
-		last, known := r.Dirs[f.Name]
-		loss := Loss{Dir: f.Name, Holder: r.holder(f), To: s.Now}
-		if !known || f.Stamp.ID == last.ID && !f.hasLostItsFiles() {
-			loss.From = f.Stamp.Time
-		}
-		if last.Final != 0 {
-			loss.To = last.Time
-		} else if known && f.Stamp.Age <= last.Age {
-			loss.To = min(s.Now, last.Time.Add(s.Unstamped))
-		}
-		loss.To = max(loss.To, loss.From)
-		all = append(all, loss)
-	}
-	return all
-}
-
-func (r Record) lacksWrites(self node.Name, f Found) bool {
-	_, known := r.Dirs[f.Name]
-	lag, _ := r.lag(f)
-	switch {
-	case f.hasLostItsFiles() && r.holder(f) != self:
-		return true
-	case r.hasFinalStamp(f):
-		return false
-	}
-	return lag > 0 || known && r.flaw(f) != "" || r.isIncomplete(self, f)
-}
-
-const timeFormat = "2006-01-02 15:04:05 MST"
-
-func (l Loss) String() string {
-	if l.From == 0 {
-		return fmt.Sprintf("%s lacks all that the app has written until %s, last on %s", l.Dir, l.To.Format(timeFormat), l.Holder)
-	}
-	return fmt.Sprintf("%s may lack what the app has written on %s between %s and %s (%v). "+
-		"That span covers only what the app had written to its files, and not what it kept in memory",
-		l.Dir, l.Holder, l.From.Format(timeFormat), l.To.Format(timeFormat), l.To.Sub(l.From).Round(time.Second))
 }

@@ -22,7 +22,7 @@ func recordWith(s Stamp) Record { return Record{Dirs: map[string]Entry{"/d": {St
 
 func startedOn(t *testing.T, r Record, n node.Name, has Stamp) Record {
 	t.Helper()
-	entries, err := Begin(r, Start{Node: n, NewID: func() string { return "new" }, GivenUp: r.Dirs["/d"].Node}, keptDir(has))
+	entries, err := Begin(r, Start{Node: n, NewID: func() string { return "new" }, GivenUp: Parting{Holder: r.Dirs["/d"].Node}}, keptDir(has))
 	if err != nil {
 		t.Fatal(err)
 	}

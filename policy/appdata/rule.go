@@ -152,7 +152,7 @@ type Start struct {
 	NewID func() string
 
 	Unstamped time.Duration // the longest time that the app can have run after its last stamp; a stop is no lag
-	GivenUp   node.Name     // the start may lack what this holder has written
+	GivenUp   Parting
 }
 
 // Begin returns the entry of each directory, or why the app must not start. Write the stamps first, and then the record.
@@ -163,7 +163,7 @@ func Begin(r Record, s Start, found []Found) (entries []Entry, _ error) {
 		if err := r.refusal(s.Node, f); err != nil {
 			return nil, err
 		}
-		if r.Accepted == "" && r.isIncomplete(s.Node, f) && r.holder(f) != s.GivenUp {
+		if r.Accepted == "" && r.isIncomplete(s.Node, f) && r.holder(f) != s.GivenUp.Holder {
 			return nil, fault.WrongData.Mark(fmt.Errorf("%s is an incomplete copy. "+lastOn+" %s", f.Name, r.holder(f)))
 		}
 		number = max(number, r.Dirs[f.Name].Start+1, f.Stamp.Start+1)

@@ -145,7 +145,7 @@ const (
 	Failover       EventType = "failover"         // an app has moved because its node went down, or it kept crashing there
 	SlowFailover   EventType = "slow_failover"    // a failover took over a second longer than forecast
 	Takeover       EventType = "takeover"         // an app has moved in an orderly way
-	DataLost       EventType = "data_lost"        // an app starts on data that may lack its latest writes; names the span of time, which covers only what the app had written to its files
+	DataLost       EventType = "data_lost"        // an app or a group starts on files that may lack its latest writes; names the span from the copy until the old owner was last heard
 	Claimed        EventType = "claimed"          // a node has become the owner of an app
 	LeaseLapsed    EventType = "lease_lapsed"     // a node has lost its lease. It freezes the apps that allow it, and kills the others
 	Fenced         EventType = "fenced"           // a node has lost its lease, and has killed its apps

@@ -2,6 +2,7 @@ package machine
 
 import (
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/appdata"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/node"
 )
@@ -45,7 +46,7 @@ type (
 		Schedule  policy.Schedule // set for a job, also from there
 		Together  []policy.App    // the app's group in start order, also from there; for a job, its service and itself
 		Awaits    string          // see SteerJob
-		GivenUp   node.Name       // the app may start on an incomplete copy of the data that this node has
+		GivenUp   appdata.Parting // the app may start on an incomplete copy of the data that this holder has
 
 		Idle        bool // the instance runs no program, and only stamps the data; see apart.go
 		HoldCleanup bool // other apps rely on this one, so its cleanup waits for StopApp or KillApp

@@ -9,7 +9,6 @@ import (
 	"github.com/regent/regent/policy/machine/internal/crashes"
 	"github.com/regent/regent/policy/machine/internal/fitness"
 	"github.com/regent/regent/policy/machine/internal/sorted"
-	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/standby"
 )
 
@@ -53,7 +52,7 @@ type app struct {
 	holderData   appdata.Report   // the last report of another node that had the data; it outlasts that node
 	sawCopy      bool             // some report has depended on a holder; without one, anyHolder need not search them
 	releasedAt   policy.Time      // when this node learned that the app is free; 0: another node has it
-	givenUp      node.Name        // see noteGivenUp
+	givenUp      appdata.Parting  // see noteGivenUp
 	move         appdata.Move     // only in the head of a group
 	steering     appdata.Steering // as last sent
 	toldSettings standby.Steering // as last sent

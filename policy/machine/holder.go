@@ -258,11 +258,27 @@ func (m *Machine) noteGivenUp(a *app) {
 	}
 	for _, b := range m.groupOrSelf(a) {
 		h := holding{app: b, holder: b.data.Holder}
-		b.givenUp = ""
+		b.givenUp = appdata.Parting{}
 		if h.holder != "" && (b.wasCopiedAtRest() || m.givesUp(h, m.cfg.Self)) {
-			b.givenUp = h.holder
+			b.givenUp = m.partingOf(h.holder)
 		}
 	}
+}
+
+// partingOf says until when a holder may have written. The end of a lease proves only that its apps are gone by now.
+func (m *facts) partingOf(holder node.Name) appdata.Parting {
+	p := appdata.Parting{Holder: holder}
+	mb := m.memberOf[holder]
+	if mb == nil || mb.isUp() || mb.process == "" {
+		return p
+	}
+	p.Heard = m.wallAt(mb.lastHeardAt)
+	p.Ended = mb.heartbeat.Phase == PhaseLeft
+	if rec := mb.value.Node; rec != nil && rec.State == policy.SessionDead && rec.Death.Proof != policy.ProofNextRun {
+		p.Heard = max(p.Heard, rec.Death.At) // the apps of a node that hangs run until its warden kills them
+		p.Ended = true
+	}
+	return p
 }
 
 // returnsToHolder returns the node that gets a job back, or "". A job needs its data only at its next run, and its holder may return before that.

@@ -44,8 +44,8 @@ func (c *cluster) wantN1GivenUpAfter(d time.Duration) {
 	c.wantOn("")
 	c.run(4 * time.Second)
 	n2 := c.node("n2")
-	if start := n2.runs[n2.runOf("myapp")].start; start.GivenUp != "n1@h" {
-		c.t.Errorf("the start has given up %q", start.GivenUp)
+	if start := n2.runs[n2.runOf("myapp")].start; start.GivenUp.Holder != "n1@h" {
+		c.t.Errorf("the start has given up %q", start.GivenUp.Holder)
 	}
 }
 

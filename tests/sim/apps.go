@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/appdata"
 	"github.com/regent/regent/policy/machine"
-	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/sim/checkers"
 )
@@ -22,7 +22,7 @@ type run struct {
 	session     policy.Session
 	epoch       policy.Epoch
 	knobs       *AppKnobs
-	givenUp     node.Name
+	givenUp     appdata.Parting
 	idle        bool // it runs no program; see apart.go
 	wrongData   bool // the start has refused the directory
 	up          bool

@@ -23,11 +23,11 @@ func holderTooth(name, test, old, broken string) tooth {
 }
 
 var dataTeeth = []tooth{
-	writesTooth("a start takes any incomplete copy", "rule.go", "r.holder(f) != s.GivenUp", "false"),
+	writesTooth("a start takes any incomplete copy", "rule.go", "r.holder(f) != s.GivenUp.Holder", "false"),
 	writesTooth("a start keeps the final stamp", "rule.go", "s.Now, f.Empty, 0", "s.Now, f.Empty, next.Final"),
 	writesTooth("an earlier final stamp counts", "complete.go", "f.Stamp.Final >= last.Final", "f.Stamp.Final != 0"),
 	writesTooth("a shared directory is incomplete", "complete.go", "!f.Original || lag > 0", "lag >= 0"),
-	writesTooth("a loss without a lag is not reported", "complete.go", " || r.isIncomplete(self, f)", ""),
+	writesTooth("a loss without a lag is not reported", "loss.go", " || r.isIncomplete(self, f)", ""),
 	writesTooth("a failed start outdates the copies", "undo.go", "r.Dirs[name] = before.Entry", ""),
 	writesTooth("an undone stamp counts as the newest", "undo.go", "if found[i].Stamp.SameOwner(u.Stamp) {", "if false {"),
 	lossTooth("a holder that is up is given up", "(mb):\n\t\treturn appdata.Present", "(mb):\n\t\treturn appdata.Lost"),

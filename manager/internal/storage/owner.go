@@ -45,7 +45,6 @@ type owner struct {
 	baselines map[string]baseline // by Dir.Name
 	kept      bool                // the claim has a start that must not be undone
 	checked   bool                // no start has followed checkUnchanged
-	losses    []appdata.Loss      // those that the history has got last
 	bases     []appdata.Stamp     // as the first attempt of a start has found them: a later one finds its stamps in their place
 }
 
@@ -155,7 +154,7 @@ func (o *owner) tryToBegin(ctx context.Context, epoch policy.Epoch, dirs []Dir) 
 			return err
 		}
 	}
-	o.report(epoch, appdata.Losses(stored.Record, start, found))
+	o.reportLosses(o.app, start, look{stored.Record, found, start.Unstamped})
 	if !offline {
 		if err := o.save(ctx, stored); err != nil && !restart {
 			return err
@@ -167,18 +166,6 @@ func (o *owner) tryToBegin(ctx context.Context, epoch policy.Epoch, dirs []Dir) 
 
 // isEmptied reports whether only the stamp is left of a directory that had files.
 func (d *opened) isEmptied() bool { return d.Empty && !d.IsBlank() && !d.Stamp.Bare && !d.Mount }
-
-// report leaves out the losses of an earlier attempt.
-func (o *owner) report(epoch policy.Epoch, losses []appdata.Loss) {
-	for _, loss := range losses {
-		if !slices.Contains(o.losses, loss) {
-			o.Lost(o.app, epoch, loss)
-		}
-	}
-	if len(losses) > 0 {
-		o.losses = losses
-	}
-}
 
 // stamp writes an entry into its directory, and notes it for the record.
 func (o *owner) stamp(ctx context.Context, dir *opened, e appdata.Entry) error {

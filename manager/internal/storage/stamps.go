@@ -42,8 +42,9 @@ type StamperSettings struct {
 	Open     func() (Store, error)
 	HasLease func() bool
 	Highest  func(policy.App) policy.Epoch // see appdata.Start.Above
-	GivenUp  func(policy.App) node.Name    // see appdata.Start.GivenUp
-	Lost     func(policy.App, policy.Epoch, appdata.Loss)
+	GivenUp  func(policy.App) appdata.Parting
+	Group    func(policy.App) []policy.App // of the app's latest start
+	Lost     func(policy.App, policy.Epoch, appdata.GroupLoss)
 	Remark   func(app policy.App, trouble string) // an empty text ends the trouble
 	Log      *slog.Logger
 }
@@ -54,10 +55,13 @@ type Stamper struct {
 	born   time.Time
 	owners sync.Map // policy.App → *owner
 	behind sync.Map // policy.App → policy.Duration: see doubtOriginals
+	losses lossReporter
 }
 
 // NewStamper returns a node's Stamper.
-func NewStamper(s StamperSettings) *Stamper { return &Stamper{StamperSettings: s, born: time.Now()} }
+func NewStamper(s StamperSettings) *Stamper {
+	return &Stamper{StamperSettings: s, born: time.Now(), losses: lossReporter{looks: map[policy.App]look{}, reported: appdata.Reported{}}}
+}
 
 // now is the date, but does not jump when somebody sets the clock.
 func (st *Stamper) now() policy.Time { return policy.TimeOf(st.born).Add(time.Since(st.born)) }
@@ -184,7 +188,18 @@ func (st *Stamper) Watched(app policy.App) (appdata.Stored, error) {
 // Look judges the directories without a change. Get the record first: a directory that all nodes share is never behind it.
 // Look may hang.
 func (st *Stamper) Look(ctx context.Context, r appdata.Record, dirs []Dir) appdata.Report {
-	var found []appdata.Found
+	report, _ := st.look(ctx, r, dirs)
+	return report
+}
+
+// lookAsStandby is like Look, for the directories on which the app would start.
+func (st *Stamper) lookAsStandby(ctx context.Context, app policy.App, r appdata.Record, dirs []Dir) appdata.Report {
+	report, found := st.look(ctx, r, dirs)
+	st.rememberLook(app, look{r, found, interval(dirs)})
+	return report
+}
+
+func (st *Stamper) look(ctx context.Context, r appdata.Record, dirs []Dir) (_ appdata.Report, found []appdata.Found) {
 	for _, d := range dirs {
 		o := d.open(ctx, r.App)
 		if o.close(); !o.late {
@@ -197,7 +212,7 @@ func (st *Stamper) Look(ctx context.Context, r appdata.Record, dirs []Dir) appda
 		st.behind.Store(r.App, lastAge(r))
 	}
 	report.IsCopy = report.IsCopy && len(found) == len(dirs)
-	return report
+	return report, found
 }
 
 // CheckChange returns why a start on these directories would be refused. The owner asks before a reload stops the app. CheckChange may hang.

@@ -98,8 +98,9 @@ func (s *site) host(name node.Name) *host {
 	h.Stamper = NewStamper(StamperSettings{
 		Self: name, Open: func() (Store, error) { return s, nil }, HasLease: func() bool { return true }, Log: slog.New(slog.DiscardHandler),
 		Highest: func(policy.App) policy.Epoch { return 0 },
-		GivenUp: func(policy.App) node.Name { return h.givenUp },
-		Lost:    func(_ policy.App, _ policy.Epoch, loss appdata.Loss) { h.losses = append(h.losses, loss) },
+		GivenUp: func(policy.App) appdata.Parting { return appdata.Parting{Holder: h.givenUp} },
+		Group:   func(policy.App) []policy.App { return nil },
+		Lost:    func(_ policy.App, _ policy.Epoch, loss appdata.GroupLoss) { h.losses = append(h.losses, loss.Span()) },
 		Remark: func(_ policy.App, text string) {
 			s.mu.Lock()
 			defer s.mu.Unlock()

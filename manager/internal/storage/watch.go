@@ -66,6 +66,7 @@ func (c *Copies) Steering(app policy.App) appdata.Steering {
 func (c *Copier) watch(ctx context.Context, data Data) {
 	stamps := c.node.Stamps
 	defer stamps.forgetLack(c.app)
+	defer stamps.forgetLook(c.app)
 	go c.removeOldShadows(ctx, data)
 	var told appdata.Report
 	var seen policy.Revision
@@ -109,7 +110,7 @@ func (c *Copier) watch(ctx context.Context, data Data) {
 			if data.IsJob && steering.Owns {
 				stamps.KeepIdle(ctx, c.app, data.Dirs)
 			}
-			report = c.Look(ctx, copied, func() appdata.Report { return stamps.Look(ctx, stored.Record, data.Dirs) })
+			report = c.Look(ctx, copied, func() appdata.Report { return stamps.lookAsStandby(ctx, c.app, stored.Record, data.Dirs) })
 			if report.Start > 0 || stored.Accepted != "" || steering.Owns {
 				c.first.forget()
 			} else {

@@ -106,7 +106,7 @@ func (l *ledger) start(n node.Name) {
 	l.epoch++
 	start := appdata.Start{Node: n, Epoch: l.epoch, Now: l.tick(), NewID: func() string { return "id" }, Unstamped: time.Minute}
 	if l.IntN(4) > 0 {
-		start.GivenUp = l.any()
+		start.GivenUp.Holder = l.any()
 	}
 	if l.IntN(30) == 0 {
 		l.record.Accepted = n
@@ -114,7 +114,7 @@ func (l *ledger) start(n node.Name) {
 	}
 	entries, err := appdata.Begin(l.record, start, l.found(n))
 	report := appdata.Judge(l.record, n, l.found(n))
-	if expected := report.State == appdata.Fit && (!report.Incomplete || start.GivenUp == l.holder); expected != (err == nil) {
+	if expected := report.State == appdata.Fit && (!report.Incomplete || start.GivenUp.Holder == l.holder); expected != (err == nil) {
 		l.fail(n, "reports %+v, but its start says: %v", report, err)
 	}
 	if err != nil && l.isComplete(n) {
@@ -140,7 +140,7 @@ func (l *ledger) checkLosses(start appdata.Start) {
 	case len(lost) == 0 && n == l.holder:
 	case len(lost) == 0:
 		l.note("move without a loss", n)
-	case !accepted && start.GivenUp != l.holder:
+	case !accepted && start.GivenUp.Holder != l.holder:
 		l.fail(n, "loses %d writes, although it has not given up %s", len(lost), l.holder)
 	case len(said) != 1 || said[0].Holder != l.holder:
 		l.fail(n, "loses %d writes of %s, but reports %v", len(lost), l.holder, said)

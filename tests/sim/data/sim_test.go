@@ -157,7 +157,7 @@ func (w *world) start(m *machine, up []*machine, crashes bool) {
 		w.now = w.now.Add(time.Hour) // the app was stopped
 	}
 	start := appdata.Start{Node: m.name, Epoch: w.epoch, Above: above, Now: w.now.Add(m.skew), NewID: func() string { return fmt.Sprint(w.Uint64()) }, Unstamped: time.Minute}
-	start.GivenUp = w.report(m).Holder // losses_test.go varies this
+	start.GivenUp.Holder = w.report(m).Holder // losses_test.go varies this
 	entries, err := appdata.Begin(w.record, start, w.found(m))
 	if err != nil {
 		w.fail("%s has reported that it is fit, but: %v", m.name, err)

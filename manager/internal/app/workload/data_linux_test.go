@@ -12,7 +12,6 @@ import (
 	"github.com/regent/regent/manager/internal/storage"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/appdata"
-	"github.com/regent/regent/policy/node"
 )
 
 // oneRecord is a store for one app.
@@ -37,7 +36,8 @@ func TestANodeThatLacksTheProgramDoesNotBecomeTheLastOwner(t *testing.T) {
 	take := func(settings storage.StamperSettings, program string) error {
 		settings.Open, settings.HasLease = func() (storage.Store, error) { return store, nil }, func() bool { return true }
 		settings.Highest, settings.Remark, settings.Log = func(policy.App) policy.Epoch { return 0 }, func(policy.App, string) {}, slog.Default()
-		settings.GivenUp = func(policy.App) node.Name { return "" }
+		settings.GivenUp = func(policy.App) appdata.Parting { return appdata.Parting{} }
+		settings.Group = func(policy.App) []policy.App { return nil }
 		d := data{define(t, "web: {command: ["+program+"], data: "+dir+"}")}
 		return run.Launch(time.Second, func(i *run.Instance) (run.Result, error) {
 			release, err := d.Take(Host{Stamps: storage.NewStamper(settings)}, i, run.Start{App: "web", Session: "s", Epoch: 1})

@@ -117,7 +117,7 @@ type Agent struct {
 	byStore  atomic.Int64
 	byWall   atomic.Int64
 	active   sync.Map      // policy.App → func() bool
-	givenUp  sync.Map      // policy.App → node.Name
+	starts   sync.Map      // policy.App → machine.StartApp
 	unsent   atomic.Uint64 // number of dropped heartbeats
 }
 
@@ -248,11 +248,11 @@ func (a *Agent) Statuses(ctx context.Context) iter.Seq[*machine.Status] {
 	}
 }
 
-// GivenUp returns that field of the app's latest machine.StartApp.
-func (a *Agent) GivenUp(app policy.App) node.Name {
-	found, _ := a.givenUp.Load(app)
-	holder, _ := found.(node.Name)
-	return holder
+// LastStart returns the latest start of an app on this node. It is empty if there was none.
+func (a *Agent) LastStart(app policy.App) machine.StartApp {
+	found, _ := a.starts.Load(app)
+	start, _ := found.(machine.StartApp)
+	return start
 }
 
 // Fence returns when the node must kill its apps unless it renews its lease, or 0 without a lease.

@@ -372,7 +372,7 @@ func (l *loop) startApp(a machine.StartApp) {
 		l.Post(machine.StartFailed{Run: a.Run, Reason: "its group (with) in this node's files differs from the cluster's. Give all nodes the same file, and run: regent apply"})
 		return
 	}
-	l.givenUp.Store(a.App, a.GivenUp)
+	l.starts.Store(a.App, a)
 	s := run.Start{
 		App: a.App, Node: l.config.Self, Cluster: l.config.Cluster, Session: a.Session, Epoch: a.Epoch,
 		StartType: a.StartType, From: a.From, Phases: a.Phases,

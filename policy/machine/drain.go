@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/appdata"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/policy/trouble"
@@ -17,6 +18,9 @@ import (
 // A drain never stops a distributed app that no other node can run, unless the operator forces it. Such a
 // drain is refused. If two operators drain the last two nodes at the same moment, both orders are written.
 // The app then stays where it is, and moves as soon as it can.
+//
+// An app that runs nowhere, and is not about to start on the node, has nothing to lose by a drain. It keeps only
+// a node that has the only complete data.
 //
 // An app of whose data the other nodes have only incomplete copies stays too, but does not keep the other apps from moving.
 
@@ -29,7 +33,47 @@ func (m *facts) isDrainedFor(a *app, n node.Name) bool {
 	if a = m.placer(a); !m.isDrained(n) || n == m.cfg.Self && m.trialHere(a).drained {
 		return false
 	}
-	return a.home() != n || orderAbout(m, policy.KeyDrain, n).Force || m.hasSettled(n) && m.canLeave(a, n)
+	return a.home() != n || orderAbout(m, policy.KeyDrain, n).Force || m.hadLeft(a, n) || m.hasSettled(n) && m.canLeave(a, n)
+}
+
+// hadLeft reports whether node n had released the app before its drain, and keeps nothing of it. Only the records
+// decide the order of the two, so the answer is the same after a reset or a reboot.
+func (m *facts) hadLeft(a *app, n node.Name) bool {
+	drain := m.recordOfOrder(policy.Key{Kind: policy.KeyDrain, Name: string(n)})
+	return a.rec.Owner.Empty() && a.rev < drain.rev && !m.hasOnlyData(a, n)
+}
+
+// isDownAnyway reports whether the app runs nowhere, and node n is not about to change that.
+func (m *facts) isDownAnyway(a *app, n node.Name) bool {
+	if a = m.placer(a); a.Spec == nil || a.rec == nil || m.live(a.rec.Owner) || m.hasOnlyData(a, n) {
+		return false
+	}
+	isSoonAble := m.isAble(a, n, status.StandingSyncing, status.StandingNoSession, status.StandingNoRecords, status.StandingUnchecked)
+	return !isSoonAble || m.failedOn(a, n) || m.awaitsDownApp(a)
+}
+
+// awaitsDownApp reports whether the app waits for a dependency that is not merely on its way to another node.
+func (m *facts) awaitsDownApp(a *app) bool {
+	b := m.awaitedApp(a)
+	if b == nil {
+		return false
+	}
+	if b = m.head(b); b.Spec == nil || b.rec == nil || b.isStopped() {
+		return true
+	}
+	return !m.live(b.rec.Owner) && !m.anyUntried(b)
+}
+
+// hasOnlyData reports whether a member of the app's group has last run on the data of node n, and no other node has all of that.
+func (m *facts) hasOnlyData(a *app, n node.Name) bool {
+	return slices.ContainsFunc(m.groupOrSelf(a), func(b *app) bool {
+		hasAll := func(other node.Name) bool {
+			return other != n && m.dataOn(b, other).State == appdata.Fit && len(m.lostByMove(a, other)) == 0
+		}
+		isHolder := b.data.Holder == n || m.lastDataOn(b, n).Holder == n
+		isStranded := b.rec != nil && b.rec.Stranded.Node == n
+		return isStranded || isHolder && !slices.ContainsFunc(a.Spec.Nodes(), hasAll)
+	})
 }
 
 // drainSettles is how long a drained node keeps its apps. Another operator may drain another node at
@@ -129,7 +173,7 @@ func (m *facts) refuseDrain(n node.Name, force bool) *Refusal {
 
 // drainObstacle returns nil if a drain of node n would not stop the app. Otherwise it returns the cause: the app itself, or a dependency.
 func (m *facts) drainObstacle(a *app, n node.Name) *app {
-	if a.Spec == nil || m.follows(a) || a.rec == nil || a.isStopped() || a.dropped {
+	if a.Spec == nil || m.follows(a) || a.rec == nil || a.isStopped() || a.dropped || m.isDownAnyway(a, n) {
 		return nil
 	}
 	owner := m.liveOwner(a)
@@ -149,9 +193,13 @@ func (m *facts) drainObstacle(a *app, n node.Name) *app {
 }
 
 // noteAppsToMove remembers the apps on a drain's node. They may leave before all nodes have read the order.
+// The drain does not answer for an app that was down before, and that no other node is ready to start.
 func (m *Machine) noteAppsToMove(c *call) {
 	for _, a := range m.apps {
-		if a.home() == c.Node && !m.follows(a) && !slices.Contains(c.moved, a) {
+		if a.home() != c.Node || m.follows(a) || slices.Contains(c.moved, a) {
+			continue
+		}
+		if staysDown := m.isDownAnyway(a, c.Node) && (a.rec.Error != "" || !m.canLeave(a, c.Node)); !staysDown {
 			c.moved = append(c.moved, a)
 		}
 	}
@@ -169,7 +217,8 @@ func (m *facts) drainResult(n node.Name, c *call) (done bool, refusal *Refusal) 
 			staying = append(staying, a)
 			continue
 		}
-		if m.hasSettled(n) && !m.isDrainedFor(a, n) && (m.live(m.placer(a).rec.Owner) || m.awaitedApp(m.placer(a)) == nil) {
+		stays := m.hasSettled(n) && !m.isDrainedFor(a, n) && !m.isDownAnyway(a, n)
+		if stays && (m.live(m.placer(a).rec.Owner) || m.awaitedApp(m.placer(a)) == nil) {
 			return true, refuse(RefuseNowhere, "%s stays on %s, or starts there again, because no other node can run it now. The node is drained, so its apps move as soon as they can. To end that, run: regent undrain %[2]s", a.App, n)
 		}
 		owns := a.rec != nil && a.rec.Owner.Node == n && m.live(a.rec.Owner)

@@ -22,6 +22,8 @@ func pastText(d *status.Document, a *status.App, c status.Candidate) string {
 	switch {
 	case isOwner:
 		return ""
+	case c.FailedAt != 0 && c.Standing != status.StandingFailed && (c.Rehearsal == nil || c.Rehearsal.At < c.FailedAt):
+		ran = fmt.Sprintf("the app failed there at %s, and has not been tried there since", d.TimeText(c.FailedAt))
 	case c.LastRan != 0:
 		ran = last + d.TimeText(c.LastRan)
 	case c.NeverRan && a.RunsKnownSince != 0:

@@ -8,6 +8,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/policy/trouble"
+	"github.com/regent/regent/policy/trouble/fault"
 )
 
 // What would keep an app from failing over?
@@ -46,13 +47,6 @@ func (f *finder) repeatsFailure(a *status.App, c status.Candidate) bool {
 		return b != nil && b.State == status.AppRunning && b.Candidate(c.Node).Standing == status.StandingFailed
 	}
 	return a.Apart && c.Standing == status.StandingFailed && slices.ContainsFunc(earlier, hasIt)
-}
-
-// failsOverWithoutMember reports whether a node that has failed would run the app, while another member stays out.
-func (f *finder) failsOverWithoutMember(a *status.App) bool {
-	isOut := func(name policy.App) bool { return f.FindApp(name).IsOut() }
-	triesAgain := func(c status.Candidate) bool { return c.Standing == status.StandingFailed && c.Retry }
-	return slices.ContainsFunc(a.Together, isOut) && slices.ContainsFunc(a.Candidates, triesAgain)
 }
 
 // stateExplains reports whether a standby only lacks stranded state, for which the holder's remark has the cure.
@@ -109,8 +103,13 @@ func (f *finder) noFailover(a *status.App) {
 		t.Text = fmt.Sprintf("%s can't fail over, because %s does not run", a.Name, lacking[0])
 		t.Advice = toLearnMore(lacking[0])
 		f.add(t)
-	} else if len(a.Candidates) > 1 && len(UnableStandbys(a)) == len(a.Candidates)-1 && !f.failsOverWithoutMember(a) {
+	} else if len(a.Candidates) > 1 && len(UnableStandbys(a)) == len(a.Candidates)-1 && !slices.ContainsFunc(a.Candidates, mayWorkNextTime) {
 		t.Text = fmt.Sprintf("%s can't fail over, because no other node can run it", a.Name)
 		f.add(t)
 	}
+}
+
+// mayWorkNextTime reports whether only an earlier start speaks against a standby. A failover tries it again.
+func mayWorkNextTime(c status.Candidate) bool {
+	return c.Standing == status.StandingFailed && c.Fault != fault.Untried && c.Fault != fault.WrongData
 }

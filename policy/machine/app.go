@@ -146,6 +146,7 @@ func (m *Machine) decideAbout(a *app) {
 	a.queue = queue{}
 	m.compareReach(a)
 	m.forgetCrashes(a)
+	m.expireFailure(a)
 	m.reportEarlierCleanupFailure(a)
 	m.leaveHalt(a)
 	m.followOrder(a)
@@ -269,6 +270,9 @@ func (m *Machine) appWriteAccepted(r *request, value policy.Record) {
 		a.take, a.asked = takeNone, false
 		a.found, a.looksUnder = nil, r.claim.nonce
 		m.heartbeat.changed = a.fitness.Retrying() || m.heartbeat.changed
+		if r.claim.trial.home.Empty() { // a rehearsal moves no app for good
+			a.fitness.StepForward()
+		}
 		if old.First != policy.FirstNone {
 			a.crashes.ClaimedAfterStart()
 			if !m.follows(a) {

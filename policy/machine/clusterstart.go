@@ -113,13 +113,13 @@ func (m *Machine) followStart(a *app, o *policy.Order) {
 	if news && a.order == orderStop {
 		a.order = orderNone
 	}
-	if !a.started || news && a.fitness.Failed() {
+	if !a.started || news && a.hasFailedHere() {
 		if news { // only an operator's command clears a failure, or skips the failover timeout
 			a.fitness.Commanded()
 			a.noteOwnerDown()
 		}
 		a.started, a.restartType, a.restartAt = true, a.Type, 0
-		a.crashes.Commanded()
+		m.beginAnew(a)
 		a.noteReturn()
 	}
 	if b := m.findApp(policy.App(cmp.Or(o.Member, o.Name))); b != nil && o.Type != "" {

@@ -146,54 +146,6 @@ func (e runEnd) exit(r *run, now Instant, wall policy.Time) status.Exit {
 	return x
 }
 
-// forgetCrashes clears the counters when the app has run well for a while, here or on another node.
-func (m *Machine) forgetCrashes(a *app) {
-	if a.crashes.Summary().Recurs && m.passed(a.crashes.SeriesEnds()) {
-		a.crashes.EndSeries()
-		m.markChanged()
-	}
-	switch c := &a.crashes; {
-	case a.isBetweenRuns():
-	case c.Summary().Restarts == 0 && !a.fitness.BacksOff(), !m.isHealthy(a), m.hasFollowerDown(a):
-		c.EndWait()
-	case c.Healthy(m.now):
-		m.markDirty()
-	case m.passed(c.ForgiveAt(a.Restart)):
-		c.Forgive()
-		a.setback.pause = 0
-		a.fitness.RanWell(m.now)
-		m.markChanged()
-	}
-}
-
-// isBetweenRuns reports whether an app with "restart: always" is ending, or starts again after a clean end.
-// If that end turns out to be a crash, crashes.State.Exited ends the healthy time.
-func (a *app) isBetweenRuns() bool {
-	if a.run != nil && a.run.goneAt != 0 {
-		return a.restartsAlways()
-	}
-	staysHere := a.Spec == nil || a.claim != nil && a.claim.allowsStart()
-	return a.crashes.Rerunning() && staysHere
-}
-
-// hasFollowerDown reports whether the app is a group's head, and a follower is not healthy. The head holds the
-// pause of the whole group, so it must not forget that pause while only the head is healthy.
-func (m *facts) hasFollowerDown(a *app) bool {
-	return !m.follows(a) && slices.ContainsFunc(m.later(a), func(b *app) bool { return !m.isHealthy(b) && m.stoppedMember(b) == nil })
-}
-
-// isHealthy reports whether an instance of the app has completed its start and still runs, and its health check does not fail.
-func (m *facts) isHealthy(a *app) bool {
-	switch r := a.run; {
-	case r != nil:
-		return r.up && !r.idle && r.goneAt == 0 && r.condition.Check == ""
-	case !m.isRunning(a):
-		return false
-	}
-	owner := m.reportOf(a, a.rec.Owner.Node)
-	return owner.Run != 0 && !owner.Idle && owner.Check == ""
-}
-
 // allFailed reports whether the app has failed on every node where it is started.
 func (m *facts) allFailed(a *app) bool {
 	return !slices.ContainsFunc(m.startedOn(a), func(n node.Name) bool {

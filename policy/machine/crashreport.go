@@ -15,11 +15,16 @@ type CrashReport struct {
 	Restarts int         `json:"restarts,omitempty"`
 	Recurs   bool        `json:"recurs,omitempty"`
 	Next     policy.Time `json:"next,omitempty"` // when the node's pause is over
+
+	Reruns   bool        `json:"reruns,omitempty"`    // the app is between two runs there, and has not crashed
+	FailedAt policy.Time `json:"failed_at,omitempty"` // see status.Candidate.FailedAt
 }
 
 func (m *facts) crashReport(a *app) CrashReport {
 	c := a.crashes.Summary()
 	r := CrashReport{Last: c.Last, Down: c.Down, Loop: a.fitness.FailedBy(fitness.CrashLoop), Restarts: c.Restarts, Recurs: c.Recurs}
+	r.Reruns = a.isBetweenRunsHere()
+	r.FailedAt = a.fitness.FailedAt()
 	if next := m.nextAttempt(a); next.at > m.now {
 		r.Next = next.wall
 	}
@@ -59,4 +64,12 @@ func (m *facts) startUndoneOn(a *app, n node.Name) bool {
 // wallAt returns what the wall clock showed at an instant.
 func (m *facts) wallAt(t Instant) policy.Time {
 	return m.cfg.Wall() - policy.Time(m.now.Sub(t).Milliseconds())
+}
+
+// failedAt returns the time of the expired failure because of which node n stands back, or 0.
+func (m *facts) failedAt(a *app, n node.Name) policy.Time {
+	if n == m.cfg.Self {
+		return a.fitness.FailedAt()
+	}
+	return m.reportOf(a, n).Crashes.FailedAt
 }

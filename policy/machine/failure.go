@@ -13,7 +13,7 @@ import (
 )
 
 // When has an app "failed here"? After a failed start or a crash loop (runEnd.failure), if a start would fail (noteBroken), or if
-// the app has made this node exit (recallFailure). Package fitness holds the mark, and lists what clears it.
+// the app has made this node exit (recallFailure). Package fitness holds the mark, and lists what clears it. See also expiry.go.
 
 // failedHere marks the app's group as failed on this node.
 func (m *Machine) failedHere(a *app, f fitness.Failure) {
@@ -23,6 +23,7 @@ func (m *Machine) failedHere(a *app, f fitness.Failure) {
 	if f.Kind == fitness.CrashLoop {
 		f.Why = trouble.CrashLoop + f.Why
 	}
+	f.At = m.cfg.Wall()
 	a.fitness.Fail(m.now, f, m.jitter(a))
 	a.take, m.heartbeat.changed = takeNone, true
 	a.passOver.holds = false
@@ -30,7 +31,7 @@ func (m *Machine) failedHere(a *app, f fitness.Failure) {
 
 // failure describes an end after which this node gives up: a failed start, or the last crash of a loop.
 func (e runEnd) failure(now Instant) fitness.Failure {
-	f := fitness.Failure{Why: e.reason, Fault: e.fault, Curable: e.unfit, EndedAt: now}
+	f := fitness.Failure{Why: e.reason, Fault: e.fault, Curable: e.unfit, OnTrial: e.onTrial, EndedAt: now}
 	if !e.couldNotStart() {
 		f.Kind = fitness.CrashLoop
 	} else if e.wrongData {
@@ -146,3 +147,6 @@ func (m *Machine) recallFailure(a *app) {
 		a.fitness.Postpone(a.timeout())
 	}
 }
+
+// hasFailedHere also holds after the mark has expired, as long as this node stands back.
+func (a *app) hasFailedHere() bool { return a.fitness.Failed() || a.fitness.StandsBack() }

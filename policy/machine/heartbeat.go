@@ -339,7 +339,7 @@ func (m *Machine) appHeartbeat(a *app) AppHeartbeat {
 	ab.Differs = a.differs
 	ab.Idle, ab.Setback = a.run.isIdle(), a.Setback
 	ab.Failback, ab.Stalled, ab.Returned = a.failback, a.stalled, m.tellsReturn(a)
-	if a.passOver.holds {
+	if m.wasPassedOver(a, m.cfg.Self) {
 		ab.PassedOver, ab.Stalled = true, true // Stalled keeps nodes of 0.6.0 from waiting for this one
 	}
 	if a.started {

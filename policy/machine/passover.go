@@ -62,9 +62,10 @@ func (m *facts) isGone(owner policy.Slot) bool {
 	return m.ended(owner) || !m.memberOf[owner.Node].isUp()
 }
 
+// wasPassedOver also holds for a node that stands back after a failure.
 func (m *facts) wasPassedOver(a *app, n node.Name) bool {
 	if n == m.cfg.Self {
-		return a.passOver.holds
+		return a.passOver.holds || a.fitness.StandsBack()
 	}
 	return m.reportOf(a, n).PassedOver
 }

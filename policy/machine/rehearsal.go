@@ -77,7 +77,7 @@ type TrialFailed struct {
 
 func (in TrialFailed) apply(m *Machine) {
 	if a := m.appOf[in.App]; a != nil && a.claim == nil && !a.fitness.Failed() {
-		m.failedHere(a, fitness.Failure{Why: in.Why})
+		m.failedHere(a, fitness.Failure{Why: in.Why, OnTrial: true})
 		m.touch(a)
 	}
 }

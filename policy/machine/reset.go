@@ -3,7 +3,7 @@ package machine
 // commandReset forgets the crashes and failures of the app's group on this node, and ends their pauses.
 func (m *Machine) commandReset(a *app) {
 	for _, b := range m.groupOrSelf(a) {
-		if b.fitness.Failed() {
+		if b.hasFailedHere() {
 			b.allowReturn()
 		}
 		b.fitness.Reset()

@@ -53,7 +53,10 @@ func (a *app) noteReturn() {
 
 // allowReturn is like noteReturn, but an app that a command has placed stays there. It is called when a
 // reset or an undrain has made this node able to run the app again.
-func (a *app) allowReturn() { a.noTakeoverIn, a.passOver = "", passOver{} }
+func (a *app) allowReturn() {
+	a.noTakeoverIn, a.passOver = "", passOver{}
+	a.fitness.StepForward()
+}
 
 // yieldToCommand is called with each new record. If it shows a new takeover command, an earlier
 // start or permit here no longer moves the app.

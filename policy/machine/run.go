@@ -416,7 +416,7 @@ func (m *Machine) runEnded(id InstanceID, e runEnd) {
 		a.crashes.Exited(uint64(r.id), e.exit(r, m.now, m.cfg.Wall()))
 	}
 	if e.kind == endAbnormal { // a worker may exit with 0 on purpose, to be started anew
-		a.crashes.Crashed(m.now)
+		a.crashes.Crashed(m.now, m.now.Sub(r.began))
 	}
 	switch {
 	case e.stopped():

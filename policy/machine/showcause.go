@@ -26,6 +26,7 @@ func (m *display) explain(a *app, load weights) (status.Cause, []status.Candidat
 		v.Fault = m.faultOn(a, n, v.Standing, v.Error)
 		v.Differs = m.differsOn(a, n)
 		v.Retry = v.Standing == status.StandingFailed && m.retryIsDue(m.head(a), n)
+		v.FailedAt = m.failedAt(m.head(a), n)
 		vs = append(vs, v)
 	}
 	return cause, vs

@@ -67,7 +67,7 @@ func (m *Machine) commandStart(a *app, c *call) *Refusal {
 	case a.caller(VerbStart) != nil:
 		c.wasStandby = a.caller(VerbStart).wasStandby
 		return nil
-	case a.started && !a.fitness.Failed() && !a.isStopped() && !m.endedHere(a) && m.bucket.lost == "":
+	case a.started && !a.hasFailedHere() && !a.isStopped() && !m.endedHere(a) && m.bucket.lost == "":
 		if m.group(a) != nil && a.order == orderNone { // a script may start each member in turn
 			c.wasStandby = true
 			return nil
@@ -125,7 +125,7 @@ func (m *Machine) beginStart(a *app, t policy.RestartType) {
 	}
 	a.restartType, a.started = cmp.Or(t, a.Type), true
 	a.restartAt = 0
-	a.crashes.Commanded()
+	m.beginAnew(a)
 	a.noteReturn()
 	m.markChanged()
 }
@@ -286,7 +286,7 @@ func (m *Machine) stopHere(a *app, refusal *Refusal) {
 	m.refuseCalls(a, VerbStart, refusal)
 	m.refuseCalls(a, VerbTakeover, refusal)
 	a.started, a.order, a.take = false, orderNone, takeNone
-	a.crashes.Commanded()
+	m.beginAnew(a)
 	if a.Spec == nil {
 		a.fitness.StoppedLocally()
 	}

@@ -139,9 +139,13 @@ type Candidate struct {
 	LastRan   policy.Time     `json:"last_ran,omitempty"` // these two are unset for the owner, and if nothing is known
 	NeverRan  bool            `json:"never_ran,omitempty"`
 	Rehearsal *standby.Result `json:"rehearsal,omitempty"`
+	FailedAt  policy.Time     `json:"failed_at,omitempty"` // the app failed there then, and has run well elsewhere since; it does not move back by itself
 
 	Command string `json:"command,omitempty"` // only while the candidates of a singleton have different commands; may be cut short
 }
+
+// HasFailed reports whether a failure keeps a running app from moving to the node by priority, even if the node is ready again.
+func (c Candidate) HasFailed() bool { return c.Standing == StandingFailed || c.FailedAt != 0 }
 
 // Reasserted is the detail of a claim that moves nothing: the owner has written a lost record again.
 const Reasserted = "asserted again"

@@ -43,6 +43,9 @@ func (w *World) Simulate(hours float64) *checkers.Violation {
 		w.rest()
 	}
 	if w.check.Err() == nil {
+		w.outlastOutage()
+	}
+	if w.check.Err() == nil {
 		w.verify()
 	}
 	return w.check.Err()
@@ -439,6 +442,7 @@ func (w *World) quiet(how rest) {
 	starts, writes := w.Stats.Starts, w.round.written
 	began := w.now
 	if w.triesAgain() {
+		w.checkExpiry()
 		return // the node may retry the failed start at any time in the next ten minutes
 	}
 	w.runUntil(w.now + w.Knobs.leaseMax() + 3*time.Second)

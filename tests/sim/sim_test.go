@@ -127,7 +127,7 @@ func demandEvents(t *testing.T, s *Stats) {
 	t.Helper()
 	for _, n := range []int{s.Faults, s.Starts, s.Failovers, s.Takeovers, s.Restarts, s.Freezes, s.Pauses, s.Buckets, s.Expired, s.Certified, s.Closed, s.Fenced, s.Unknown, s.Late, s.Calm, s.Commands,
 		s.Wardens, s.WardenKills, s.WardenProofs, s.ProofMessages, s.SurvivingChildren, s.Abandoned, s.Leftovers, s.Sleeps, s.Rollbacks, s.Judged, s.Old, s.Outlasted, s.Twins, s.Iced, s.Thawed,
-		s.Local, s.Switched, s.Loads, s.Refiled, s.NoCommand, s.Relisted,
+		s.Local, s.Switched, s.Loads, s.Refiled, s.NoCommand, s.Relisted, s.Unmarked,
 	} {
 		if n == 0 {
 			t.Fatalf("something never happened: %+v", *s)

@@ -63,7 +63,7 @@ func TestTeeth(t *testing.T) {
 		t.Skip("takes minutes: make teeth")
 	}
 	parallel := make(chan struct{}, min(2, runtime.GOMAXPROCS(0)))
-	for _, tt := range slices.Concat(teeth, witnessTeeth, freezeTeeth, packageTeeth, voterTeeth, singletonTeeth, slewTeeth, jobTeeth, reachTeeth, dataTeeth, keptTeeth, rehearsalTeeth, settingsTeeth, passOverTeeth, strandedTeeth, apartTeeth) {
+	for _, tt := range slices.Concat(teeth, witnessTeeth, freezeTeeth, packageTeeth, voterTeeth, singletonTeeth, slewTeeth, jobTeeth, reachTeeth, dataTeeth, keptTeeth, rehearsalTeeth, settingsTeeth, passOverTeeth, strandedTeeth, apartTeeth, expiryTeeth) {
 		if !strings.Contains(tt.name, *flagToothRun) {
 			continue
 		}
@@ -82,7 +82,7 @@ func TestTeeth(t *testing.T) {
 
 // TestTeethFit checks that each edit still matches exactly one place in the source, and that the named tests exist.
 func TestTeethFit(t *testing.T) {
-	for _, tt := range slices.Concat(teeth, witnessTeeth, freezeTeeth, packageTeeth, voterTeeth, singletonTeeth, slewTeeth, jobTeeth, reachTeeth, dataTeeth, keptTeeth, rehearsalTeeth, settingsTeeth, passOverTeeth, strandedTeeth, apartTeeth) {
+	for _, tt := range slices.Concat(teeth, witnessTeeth, freezeTeeth, packageTeeth, voterTeeth, singletonTeeth, slewTeeth, jobTeeth, reachTeeth, dataTeeth, keptTeeth, rehearsalTeeth, settingsTeeth, passOverTeeth, strandedTeeth, apartTeeth, expiryTeeth) {
 		files, err := tt.apply("../..")
 		if err != nil {
 			t.Errorf("%s: %v", tt.name, err)
@@ -806,7 +806,7 @@ var packageTeeth = []tooth{
 		{inMachine + "exit.go", "|| m.passOnDue(a)", "|| a.Spec.Timeout != policy.Infinite && m.passOnDue(a)"},
 	}},
 	{name: "crash loop: a healthy head resets the pause of its group", pkg: "tests/machinetest", by: "TestPausesGrowIfAMemberFailsSlowly", edits: []edit{
-		{inMachine + "crash.go", ", m.hasFollowerDown(a):", ":"},
+		{inMachine + "expiry.go", " && !slices.ContainsFunc(group, isMissing)", " && isMissing != nil"},
 	}},
 	{name: "stuck: later members rely on a stuck one", pkg: "tests/machinetest", by: "TestStuckMemberStopsLaterOnes", edits: []edit{
 		{inMachine + "run.go", " && r.stuckPID == 0", ""},

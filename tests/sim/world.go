@@ -126,22 +126,22 @@ type process struct {
 
 // Stats counts what happened. Tests use it to notice a run in which nothing happened.
 type Stats struct {
-	Events, Steps, Faults, Commands, Replies                   int
-	Boots, Crashes, Freezes, Pauses, Exits, Buckets            int
-	Starts, Failovers, Takeovers, Restarts                     int
-	Writes, Unknown, Late, Refused                             int
-	Expired, Certified, Closed, Fenced                         int
-	Rounds, Calm, StartFails, Crashed                          int
-	Wardens, WardenKills, WardenProofs, ProofMessages          int
-	SurvivingChildren, Abandoned, Leftovers, Sleeps, Rollbacks int
-	Alarms, Judged, Unjudged, Old, Corrupted                   int
-	Local, Switched, Loads, Refiled                            int
-	NoCommand, Relisted, Outlasted, Twins, Iced, Thawed        int
-	Rehearsals, Trials, Returns                                int
-	DataWrites, LostWrites, CompleteMoves, WrongData, Undone   int
-	KeptInstants, BlurredAhead                                 int
-	Fetched, SetAside, PlannedMoves, FailedMoves               int
-	IdleStarts, Disturbed                                      int
+	Events, Steps, Faults, Commands, Replies                      int
+	Boots, Crashes, Freezes, Pauses, Exits, Buckets               int
+	Starts, Failovers, Takeovers, Restarts                        int
+	Writes, Unknown, Late, Refused                                int
+	Expired, Certified, Closed, Fenced                            int
+	Rounds, Calm, StartFails, Crashed                             int
+	Wardens, WardenKills, WardenProofs, ProofMessages             int
+	SurvivingChildren, Abandoned, Leftovers, Sleeps, Rollbacks    int
+	Alarms, Judged, Unjudged, Old, Corrupted                      int
+	Local, Switched, Loads, Refiled                               int
+	NoCommand, Relisted, Unmarked, Outlasted, Twins, Iced, Thawed int
+	Rehearsals, Trials, Returns                                   int
+	DataWrites, LostWrites, CompleteMoves, WrongData, Undone      int
+	KeptInstants, BlurredAhead                                    int
+	Fetched, SetAside, PlannedMoves, FailedMoves                  int
+	IdleStarts, Disturbed                                         int
 
 	Losses [lossReasons]int
 }
@@ -169,7 +169,7 @@ func (s *Stats) all() []*int {
 		&s.SurvivingChildren, &s.Abandoned, &s.Leftovers, &s.Sleeps, &s.Rollbacks,
 		&s.Alarms, &s.Judged, &s.Unjudged, &s.Old, &s.Corrupted,
 		&s.Local, &s.Switched, &s.Loads, &s.Refiled,
-		&s.NoCommand, &s.Relisted, &s.Outlasted, &s.Twins, &s.Iced, &s.Thawed,
+		&s.NoCommand, &s.Relisted, &s.Unmarked, &s.Outlasted, &s.Twins, &s.Iced, &s.Thawed,
 		&s.Rehearsals, &s.Trials, &s.Returns,
 		&s.DataWrites, &s.LostWrites, &s.CompleteMoves, &s.WrongData, &s.Undone,
 		&s.KeptInstants, &s.BlurredAhead, &s.Fetched, &s.SetAside, &s.PlannedMoves, &s.FailedMoves,

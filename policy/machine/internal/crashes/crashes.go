@@ -36,10 +36,13 @@ type Summary struct {
 	Recurs   bool // see Crashed
 }
 
-const (
-	doublingsMax = 6
-	healthyMin   = time.Minute // an app must run this long until its crashes are forgotten
-)
+const doublingsMax = 6
+
+// HealthyMin is how long an app must be healthy until it has run well.
+const HealthyMin = time.Minute
+
+// ForgivenAfter is how long an app must be healthy until its pauses are short again.
+func ForgivenAfter(limit policy.Restart) time.Duration { return max(HealthyMin, limit.Within) }
 
 // Summary returns a copy for readers.
 func (s *State) Summary() Summary { return s.summary }
@@ -108,6 +111,7 @@ func (s *State) Started() { s.rerunning = false }
 // series is a row of crashes with at most seriesGapMax between two of them.
 type series struct {
 	length     int
+	bursts     int // crashes in quick succession count as one
 	last, ends clock.Instant
 }
 
@@ -116,18 +120,27 @@ const (
 	seriesGapMax = 15 * time.Minute
 )
 
-// Crashed notes the crash of an instance that has run. Crashes count as recurring from the third one of a series until
-// SeriesEnds, even if the app is forgiven in between, or if failed starts follow them.
-func (s *State) Crashed(now clock.Instant) {
-	gap := now.Sub(s.series.last)
-	if gap > seriesGapMax {
-		s.series.length = 0
+// Crashed notes the crash of an instance that has run for some time. Crashes count as recurring from the third one of a
+// series until SeriesEnds, even if the app is forgiven in between, or if failed starts follow them.
+//
+// The series ends when the next crash is long overdue. Only the time in which the app ran says when that is due, because
+// the pauses of a crash loop grow to minutes. And one or two outages show no rhythm, however many crashes each has caused.
+func (s *State) Crashed(now clock.Instant, ran time.Duration) {
+	if now.Sub(s.series.last) > seriesGapMax {
+		s.series = series{ends: s.series.ends}
+	}
+	overdue := max(2*ran, HealthyMin)
+	if s.series.length == 0 || overdue > HealthyMin {
+		s.series.bursts++
+	}
+	if s.series.bursts < seriesMin {
+		overdue = HealthyMin
 	}
 	s.series.length++
 	s.series.last = now
 	if s.series.length >= seriesMin {
 		s.summary.Recurs = true
-		s.series.ends = max(s.series.ends, now.Add(max(2*gap, healthyMin)))
+		s.series.ends = max(s.series.ends, now.Add(overdue))
 	}
 }
 
@@ -146,26 +159,45 @@ func (s *State) Starting() {
 }
 
 // Commanded is called for a start or stop command. The next start is then no restart.
-func (s *State) Commanded() { s.summary.Down, s.rerunning = false, false }
+func (s *State) Commanded() {
+	s.summary.Down = false
+	s.rerunning = false
+	s.BeginAnew()
+}
 
-// Healthy notes that the app runs well on some node. It reports whether the wait for ForgiveAt begins now.
-func (s *State) Healthy(now clock.Instant) (begins bool) {
-	if begins = s.upSince == 0; begins {
+// BeginAnew is called when an operator has stopped or started the app, probably to repair it. The pauses stay as long as they are.
+func (s *State) BeginAnew() {
+	s.series = series{}
+	s.EndSeries()
+	s.RanWell()
+}
+
+// Healthy notes that the app is healthy on some node. The waits for WellAt and ForgiveAt begin with the first call.
+func (s *State) Healthy(now clock.Instant) {
+	if s.upSince == 0 {
 		s.upSince = now
 	}
-	return begins
 }
+
+// WellAt returns when a healthy app has run well.
+func (s *State) WellAt() clock.Instant { return s.upSince.Add(HealthyMin) }
+
+// RanWell clears the count of restarts. The last exit stays, for display.
+func (s *State) RanWell() { s.summary.Restarts = 0 }
+
+// BacksOff reports whether earlier crashes may lengthen the next pause.
+func (s *State) BacksOff() bool { return s.doublings > 0 }
 
 // EndWait ends the wait for ForgiveAt: the app is not healthy, or there is nothing to forgive.
 func (s *State) EndWait() { s.upSince = 0 }
 
 // ForgiveAt returns when a healthy app has run for long enough.
 func (s *State) ForgiveAt(limit policy.Restart) clock.Instant {
-	return s.upSince.Add(max(healthyMin, limit.Within))
+	return s.upSince.Add(ForgivenAfter(limit))
 }
 
-// Forgive clears the counters. The last exit stays, for display.
-func (s *State) Forgive() { s.summary.Restarts, s.doublings = 0, 0 }
+// Forgive makes the next pause short again.
+func (s *State) Forgive() { s.doublings = 0 }
 
 // Reset forgets everything. It is called for "regent reset", and for a new definition of the app.
 func (s *State) Reset() { *s = State{} }

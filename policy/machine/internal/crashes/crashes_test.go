@@ -59,7 +59,8 @@ func TestOnlyAStartAfterAnExitIsARestart(t *testing.T) {
 		restarts int
 	}{
 		{s.Starting, false, 0}, {exit, true, 0}, {s.Starting, false, 1},
-		{exit, true, 1}, {s.Commanded, false, 1}, {s.Starting, false, 1}, {s.Forgive, false, 0},
+		{exit, true, 1}, {s.Starting, false, 2}, {s.RanWell, false, 0},
+		{exit, true, 0}, {s.Starting, false, 1}, {exit, true, 1}, {s.Commanded, false, 0}, {s.Starting, false, 0},
 	} {
 		step.do()
 		if got := s.Summary(); got.Down != step.down || got.Restarts != step.restarts {
@@ -74,9 +75,32 @@ func TestForgivingNeedsAnUnbrokenHealthyTime(t *testing.T) {
 	s.Exited(1, status.Exit{})
 	s.Healthy(2)
 	s.Healthy(3)
-	for within, want := range map[time.Duration]time.Duration{time.Second: healthyMin, time.Hour: time.Hour} {
+	for within, want := range map[time.Duration]time.Duration{time.Second: HealthyMin, time.Hour: time.Hour} {
 		if got := s.ForgiveAt(policy.Restart{Within: within}).Sub(2); got != want {
 			t.Errorf("within %v: after %v, want %v", within, got, want)
+		}
+	}
+}
+
+func TestOnlyARhythmProlongsASeries(t *testing.T) {
+	const quick, long = time.Second, 5 * time.Minute
+	for _, c := range []struct {
+		name  string
+		runs  []time.Duration // before each crash
+		lasts time.Duration   // after the last one
+	}{
+		{"a crash loop with long pauses", []time.Duration{quick, quick, quick, quick}, HealthyMin},
+		{"two outages", []time.Duration{long, quick, quick, long, quick}, HealthyMin},
+		{"a crash every few minutes", []time.Duration{long, long, long}, 2 * long},
+	} {
+		var s State
+		now := clock.Instant(time.Hour)
+		for _, ran := range c.runs {
+			now = now.Add(ran + 3*time.Minute)
+			s.Crashed(now, ran)
+		}
+		if lasts := s.SeriesEnds().Sub(now); !s.Summary().Recurs || lasts != c.lasts {
+			t.Errorf("%s: recurs %t for %v, want %v", c.name, s.Summary().Recurs, lasts, c.lasts)
 		}
 	}
 }

@@ -18,7 +18,9 @@ type Failure struct {
 
 	Curable bool          // a problem has caused it, and Examined learns when that is gone
 	Untried bool          // the node has only found a problem
+	OnTrial bool          // a rehearsal has shown that the app fails here while it works on its owner
 	EndedAt clock.Instant // when the instance ended; 0: there was none
+	At      policy.Time   // only for display
 }
 
 // Kind says how an app has failed.
@@ -82,6 +84,7 @@ func (s *State) Fail(now clock.Instant, cause Failure, jitter func(time.Duration
 	if now.Sub(f.retryAt) > pauseMax {
 		f.pause, f.blindCures = 0, 0 // the app has run well since, or was not needed here
 	}
+	s.EndWait()
 	f.pause = min(max(2*f.pause, FirstPause), pauseMax)
 	f.Failure, f.retryAt, f.offered = cause, now.Add(jitter(f.pause)), false
 }
@@ -108,7 +111,10 @@ func (s *State) Commanded() bool { return s.unmark() }
 func (s *State) Retrying() bool { return s.unmark() }
 
 // RoleChanged is called when a local app becomes distributed, or an app follows the head of a group.
-func (s *State) RoleChanged() { s.unmark() }
+func (s *State) RoleChanged() {
+	s.unmark()
+	s.StepForward()
+}
 
 // StoppedLocally is called for the stop of a local app. Only a failed start still shows after that.
 func (s *State) StoppedLocally() {
@@ -128,6 +134,7 @@ func (s *State) unmark() bool {
 // Reset is called for "regent reset". It also forgets a problem, and ends the waits of the check "eligible".
 func (s *State) Reset() {
 	s.forgetFailure()
+	s.StepForward()
 	s.DropProblem()
 	s.eligibility.endWaits()
 	s.reach.endWaits()
@@ -138,12 +145,15 @@ func (s *State) Reloaded(member policy.App) {
 	if s.failure.App == member {
 		s.forgetFailure()
 	}
+	if s.expiry.member == member {
+		s.StepForward()
+	}
 }
 
 // DataArrived is called when a member's data has become fit for a start.
 func (s *State) DataArrived(member policy.App) {
-	if s.FailedBy(WrongData) {
-		s.Reloaded(member)
+	if s.FailedBy(WrongData) && s.failure.App == member {
+		s.forgetFailure()
 	}
 }
 
@@ -165,7 +175,7 @@ func (s *State) Examined(l Look) bool {
 	if l.Began < f.EndedAt {
 		return false
 	}
-	saw := f.sawProblem
+	saw, mayExpire := f.sawProblem, s.MayExpire()
 	f.sawProblem = l.Why != ""
 	before := *f
 	switch {
@@ -182,7 +192,7 @@ func (s *State) Examined(l Look) bool {
 	case saw && f.Kind != CrashLoop:
 		f.endPauseBy(l.Began)
 	}
-	return *f != before
+	return *f != before || s.MayExpire() != mayExpire
 }
 
 func (s *State) forgetFailure() { s.failure, s.recalled = failure{}, true }

@@ -159,6 +159,7 @@ func newReset() *cobra.Command {
 		Use:   "reset APP [--on NODE]",
 		Short: "Forget an app's crashes and failures, after you have fixed the cause",
 		Long: `Makes the nodes forget the crashes and failures of an app. Run it after you have fixed their cause.
+Without this command, they forget them when the app has run well for a minute.
 
 An app that waits for its next attempt starts at once. If the app has left a better node because
 it failed there, it moves back. A stopped app stays stopped.

@@ -16,6 +16,6 @@ func isMistake(p status.FileProblem) bool {
 // MayReturnTo reports whether the app runs elsewhere only because it has failed on node n. A reload that changes
 // the app there ends that failure, so the app may move back.
 func MayReturnTo(a *status.App, n node.Name) bool {
-	failed := slices.ContainsFunc(a.Candidates, func(c status.Candidate) bool { return c.Node == n && c.Standing == status.StandingFailed })
+	failed := slices.ContainsFunc(a.Candidates, func(c status.Candidate) bool { return c.Node == n && c.HasFailed() })
 	return failed && a.State == status.AppRunning && a.Rank(n) < a.Rank(a.Node)
 }

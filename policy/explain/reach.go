@@ -59,5 +59,5 @@ func OthersText(d *status.Document, action Action) string {
 // hasFailedOnBetter reports whether only a failure keeps the app from a node that comes earlier in its list.
 func hasFailedOnBetter(a *status.App) bool {
 	owner := slices.IndexFunc(a.Candidates, func(c status.Candidate) bool { return c.Node == a.Node })
-	return slices.ContainsFunc(a.Candidates[:max(owner, 0)], func(c status.Candidate) bool { return c.Standing == status.StandingFailed })
+	return slices.ContainsFunc(a.Candidates[:max(owner, 0)], func(c status.Candidate) bool { return c.HasFailed() })
 }

@@ -307,6 +307,8 @@ func ruleOf(a *status.App, d *status.Document) string {
 		return status.OneLine(string(a.Name) + " " + a.Error)
 	case hasWrongData(a):
 		return fmt.Sprintf("%s can't start on the data that %s has. %s", a.Name, a.Node, toUseData(a))
+	case a.Cause == status.CausePassedOver && hasFailedOnBetter(a):
+		return fmt.Sprintf("%s stays on %s, because it has failed on a better node, and another move would interrupt it again. To move it back, run: regent reset %[1]s", a.Name, a.Node)
 	case a.Cause == status.CauseHandOver && a.Next == "":
 		words = "a better node can run {app}, and asks for it soon. Other apps may have to finish their moves first"
 	case a.IsFailedSingleton():

@@ -55,10 +55,15 @@ func (m *facts) isApart(a *app) bool {
 	if len(group) <= 1+len(m.dependants(a)) || slices.ContainsFunc(group, func(b *app) bool { return !b.knowsNeeds() }) {
 		return false
 	}
+	return !m.hasOldNode(a)
+}
+
+// hasOldNode reports whether a node of 0.6.0 is up, or may return to run the app.
+func (m *facts) hasOldNode(a *app) bool {
 	isOld := func(mb *member) bool {
 		return mb.known && mb.heartbeat.Capability < Numbered && (mb.isUp() || a.listed(mb.name))
 	}
-	return !m.anyMember(isOld)
+	return m.anyMember(isOld)
 }
 
 // outCause returns the member because of which the app is out, or nil. That may be the app itself.
@@ -159,7 +164,7 @@ func (m *facts) othersRunOn(a *app) bool {
 // hasUntriedNode reports whether the group could move to a node on which it has not failed.
 func (m *facts) hasUntriedNode(a *app) bool {
 	head := m.head(a)
-	isUntried := func(n node.Name) bool { return n != m.cfg.Self && m.isAble(head, n) && !m.failedOn(head, n) }
+	isUntried := func(n node.Name) bool { return n != m.cfg.Self && m.isAble(head, n) && !m.wasTriedOn(head, n) }
 	return m.pauseOf(head) == nil && slices.ContainsFunc(head.Spec.Nodes(), isUntried)
 }
 

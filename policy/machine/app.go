@@ -147,6 +147,7 @@ func (m *Machine) decideAbout(a *app) {
 	m.compareReach(a)
 	m.forgetCrashes(a)
 	m.expireFailure(a)
+	m.endLately(a)
 	m.reportEarlierCleanupFailure(a)
 	m.leaveHalt(a)
 	m.followOrder(a)

@@ -236,7 +236,7 @@ func (k keeping) progress() appdata.Progress {
 
 // isPreferred reports whether node n has the owner's settings, and is likely to start the group after the rounds.
 func (k keeping) isPreferred(n node.Name) bool {
-	return !k.m.differsOn(k.head, n) && k.takesPart(n) && !k.m.failedOn(k.head, n)
+	return !k.m.differsOn(k.head, n) && k.takesPart(n) && !k.m.wasTriedOn(k.head, n)
 }
 
 // awaitsUpgradeOn reports whether a shutdown waits until dpkg or rpm has ended on node n. Without a last copy,

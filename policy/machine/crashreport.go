@@ -16,8 +16,9 @@ type CrashReport struct {
 	Recurs   bool        `json:"recurs,omitempty"`
 	Next     policy.Time `json:"next,omitempty"` // when the node's pause is over
 
-	Reruns   bool        `json:"reruns,omitempty"`    // the app is between two runs there, and has not crashed
-	FailedAt policy.Time `json:"failed_at,omitempty"` // see status.Candidate.FailedAt
+	Reruns       bool        `json:"reruns,omitempty"`        // the app is between two runs there, and has not crashed
+	FailedAt     policy.Time `json:"failed_at,omitempty"`     // see status.Candidate.FailedAt
+	FailedLately bool        `json:"failed_lately,omitempty"` // see fitness.State.FailedLately
 }
 
 func (m *facts) crashReport(a *app) CrashReport {
@@ -25,6 +26,7 @@ func (m *facts) crashReport(a *app) CrashReport {
 	r := CrashReport{Last: c.Last, Down: c.Down, Loop: a.fitness.FailedBy(fitness.CrashLoop), Restarts: c.Restarts, Recurs: c.Recurs}
 	r.Reruns = a.isBetweenRunsHere()
 	r.FailedAt = a.fitness.FailedAt()
+	r.FailedLately = a.fitness.FailedLately()
 	if next := m.nextAttempt(a); next.at > m.now {
 		r.Next = next.wall
 	}

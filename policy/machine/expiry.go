@@ -2,8 +2,10 @@ package machine
 
 import (
 	"slices"
+	"time"
 
 	"github.com/regent/regent/policy/machine/internal/crashes"
+	"github.com/regent/regent/policy/node"
 )
 
 // When does a node forget that an app has crashed or failed there? After a minute in which the app has run well, on
@@ -39,7 +41,8 @@ func (m *Machine) forgetCrashes(a *app) {
 // expireFailure ends the mark "failed here" and its pause. The head of a group holds both for all members.
 func (m *Machine) expireFailure(a *app) {
 	f := &a.fitness
-	if !f.MayExpire() && !f.BacksOff() || !m.runsWell(a) {
+	waits := f.MayExpire() || f.BacksOff() || f.FailedLately()
+	if !waits || !m.runsWell(a) {
 		f.EndWait()
 		return
 	}
@@ -51,6 +54,34 @@ func (m *Machine) expireFailure(a *app) {
 		f.RanWell(m.now)
 		m.markChanged()
 	}
+}
+
+// latelyMin is how long an app must run well until its next failure counts as a new one.
+const latelyMin = time.Hour
+
+// endLately lets this node count as untried again. Beside a node of 0.6.0 it does so at once. That node would choose
+// another successor than the rest, and two nodes could then wait for each other.
+func (m *Machine) endLately(a *app) {
+	f := &a.fitness
+	if !f.FailedLately() {
+		return
+	}
+	long := latelyMin
+	for _, b := range m.groupOrSelf(a) {
+		long = max(long, b.Restart.Within)
+	}
+	if m.hasOldNode(a) || m.runsWell(a) && m.passed(f.Well(m.now, long)) {
+		f.EndLately()
+		m.markChanged()
+	}
+}
+
+// wasTriedOn is like failedOn, but also holds for a while after the mark has expired.
+func (m *facts) wasTriedOn(a *app, n node.Name) bool {
+	if n == m.cfg.Self {
+		return a.fitness.Failed() || a.fitness.FailedLately()
+	}
+	return m.failedOn(a, n) || m.reportOf(a, n).Crashes.FailedLately
 }
 
 // runsWell reports whether all of the app's group works that should. A member that is stopped can fail nowhere.

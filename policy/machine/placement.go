@@ -80,7 +80,7 @@ func (m *facts) skipFailed(a *app, all []node.Name) []node.Name {
 	}
 	last := cmp.Or(a.rec.Owner.Node, a.rec.From)
 	rest := slices.DeleteFunc(slices.Clone(all), func(n node.Name) bool {
-		return m.failedOn(a, n) && (a.Spec.Better(n, last) || !a.Spec.Better(last, n) && n <= last)
+		return m.wasTriedOn(a, n) && (a.Spec.Better(n, last) || !a.Spec.Better(last, n) && n <= last)
 	})
 	if len(rest) == 0 {
 		return all

@@ -84,7 +84,7 @@ func (m *facts) differsOn(a *app, n node.Name) bool {
 // preferSameSettings leaves out the nodes with other settings, unless the app has failed on all the rest.
 func (m *facts) preferSameSettings(a *app, all []node.Name) []node.Name {
 	differs := func(n node.Name) bool { return m.differsOn(a, n) }
-	isGood := func(n node.Name) bool { return !differs(n) && (!m.failedOn(a, n) || n == m.liveOwner(a)) }
+	isGood := func(n node.Name) bool { return !differs(n) && (!m.wasTriedOn(a, n) || n == m.liveOwner(a)) }
 	if !slices.ContainsFunc(all, differs) || !slices.ContainsFunc(all, isGood) {
 		return all
 	}

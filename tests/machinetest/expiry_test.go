@@ -3,6 +3,7 @@ package machinetest
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -258,6 +259,75 @@ func TestTheMarksOfAGroupEndWhenItsBrokenMemberIsStopped(t *testing.T) {
 			}
 		})
 	}
+}
+
+// crashLoop crashes an app wherever it runs. Each crash comes after the given time.
+func (c *cluster) crashLoop(app policy.App, crashes int, after time.Duration) {
+	for range crashes {
+		c.run(after)
+		for _, n := range c.nodes {
+			n.crash(app, false)
+		}
+	}
+}
+
+func TestTheMarksOfAGroupEndWhenItsMemberHasRunWell(t *testing.T) {
+	t.Parallel()
+	for _, broken := range []policy.App{"db", "git"} {
+		t.Run(string(broken), func(t *testing.T) {
+			g := bootEstate(t)
+			g.crashLoop(broken, 60, 2*time.Second)
+			if !g.hasTrouble(trouble.StandbyUnable) {
+				t.Error("the crash loop has left no mark")
+			}
+			proxy := g.node("n3").runOf("proxy")
+			for end := g.now.Add(3 * time.Minute); g.now < end && g.node("n3").document().FindApp(broken).State != status.AppRunning; {
+				g.run(time.Second)
+			}
+			g.run(runsWellFor)
+			g.wantNoTrouble()
+			if g.node("n3").runOf("proxy") != proxy {
+				t.Error("the proxy has been interrupted")
+			}
+		})
+	}
+}
+
+func TestAMemberThatCrashesSlowlyTriesEachMachineOnce(t *testing.T) {
+	t.Parallel()
+	g := bootEstate(t, func(git *machine.AppConfig) { git.Restart.Max = 0 })
+	g.crashLoop("git", 10, 3*time.Minute)
+	moves := slices.DeleteFunc(g.steps, func(step string) bool { return !strings.HasPrefix(step, "+proxy") })
+	if !slices.Equal(moves, []string{"+proxy@n2", "+proxy@n3"}) {
+		t.Fatalf("the proxy has started as %v", moves)
+	}
+
+	// A failure after a good hour is a new one.
+	g.crashLoop("git", 1, 65*time.Minute)
+	g.run(20 * time.Second)
+	if on := g.hosts("proxy"); !slices.Equal(on, []string{"n1"}) {
+		t.Errorf("after a new failure, the proxy runs on %v", on)
+	}
+}
+
+func TestAnAppThatCrashesSlowlyTriesItsWholeList(t *testing.T) {
+	t.Parallel()
+	c := restartingApp(t, func(a *machine.AppConfig) { a.Restart.Max = 0 })
+	c.crashLoop("myapp", 2, 2*runsWellFor)
+	c.run(10 * time.Second)
+	c.runsOn(t, "n3")
+}
+
+func TestAllNodesChooseTheSuccessorLikeANodeOf060(t *testing.T) {
+	t.Parallel()
+	c := restartingApp(t, func(a *machine.AppConfig) { a.Restart.Max = 0 })
+	c.crashLoop("myapp", 1, time.Second)
+	c.run(runsWellFor)
+	c.asVersion("n3@h", "0.6.0", true)
+	c.node("n3").reboot()
+	c.crashLoop("myapp", 1, 20*time.Second)
+	c.run(10 * time.Second)
+	c.runsOn(t, "n1")
 }
 
 func TestAnAppThatFailsEverywhereBlocksNoDrain(t *testing.T) {

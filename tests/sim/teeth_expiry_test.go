@@ -11,6 +11,15 @@ var expiryTeeth = []tooth{
 	{name: "expiry: a mark ends although its cause is in sight", pkg: "tests/machinetest", by: "TestAMarkStaysWhileItsCauseIsKnown", edits: []edit{
 		{inParts + "fitness/expiry.go", " && !s.failure.hasEvidence()", ""},
 	}},
+	{name: "expiry: a group follows a member that crashes slowly", pkg: "tests/machinetest", by: "TestAMemberThatCrashesSlowlyTriesEachMachineOnce", edits: []edit{
+		{inMachine + "apart.go", "m.wasTriedOn(", "m.failedOn("},
+	}},
+	{name: "expiry: two nodes pass an app between them", pkg: "tests/machinetest", by: "TestAnAppThatCrashesSlowlyTriesItsWholeList", edits: []edit{
+		{inMachine + "placement.go", "m.wasTriedOn(", "m.failedOn("},
+	}},
+	{name: "expiry: a node of 0.6.0 chooses another successor", pkg: "tests/machinetest", by: "TestAllNodesChooseTheSuccessorLikeANodeOf060", edits: []edit{
+		{inMachine + "expiry.go", "m.hasOldNode(a) || ", ""},
+	}},
 	{name: "expiry: a stopped member keeps the marks of its group", pkg: "tests/machinetest", by: "TestTheMarksOfAGroupEndWhenItsBrokenMemberIsStopped", edits: []edit{
 		{inMachine + "expiry.go", " && !m.isHalted(b)", ""},
 	}},

@@ -12,6 +12,9 @@ import (
 //
 // That is no proof that the app works here. The only proof is a start, and each wrong guess costs an outage. So the node
 // is a full standby again, but it *stands back*: it does not take a running app by priority until an operator acts.
+//
+// At first the node has also *failed lately*: if the app fails again, the untried nodes come before it. Otherwise an
+// app that always crashes after two minutes would find an untried node each time, and would move for ever.
 
 // expiry outlasts later marks. Otherwise a problem that comes and goes would bring the app back each time.
 type expiry struct {
@@ -19,6 +22,7 @@ type expiry struct {
 
 	member   policy.App  // whose failure has expired; empty: the node does not stand back
 	failedAt policy.Time // only for display
+	lately   bool        // see FailedLately
 }
 
 // MayExpire reports whether the mark is set, and only a past start speaks for it.
@@ -45,8 +49,15 @@ func (s *State) EndWait() { s.expiry.wellSince = 0 }
 func (s *State) Expire() {
 	s.expiry.member = s.failure.App
 	s.expiry.failedAt = s.failure.At
+	s.expiry.lately = true
 	s.unmark()
 }
+
+// FailedLately reports whether the node stands back, and the next failure of the app may still have the same cause.
+func (s *State) FailedLately() bool { return s.expiry.lately }
+
+// EndLately lets the node count as untried again. It still stands back.
+func (s *State) EndLately() { s.expiry.lately = false }
 
 // StandsBack reports whether a mark has expired, and nothing has shown since that the app works here.
 func (s *State) StandsBack() bool { return s.expiry.member != "" }

@@ -63,6 +63,7 @@ func (c *cluster) breakN1() {
 	c.runsOn(c.t.(*testing.T), "n2")
 }
 
+// B-28: the marks expire, and that moves no app.
 func TestAnOutageOfADependencyLeavesNoMarks(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*machine.AppConfig){

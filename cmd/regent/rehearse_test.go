@@ -287,6 +287,22 @@ func TestWhyKnowsWhereAnAppHasRun(t *testing.T) {
 	})
 }
 
+func TestANodeThatBootsLaterDoesNotDateTheLastRun(t *testing.T) {
+	tell(t, "distributed: [{app: web, timeout: 0s, nodes: [n1@h, n2@h]}]\n", func(s *story) {
+		s.Nodes["n2@h"].Stop()
+		lost := time.Now()
+		s.Nodes["n1@h"].Link.Cut()
+		time.Sleep(time.Second)
+		s.Boot("n2@h")
+		time.Sleep(time.Minute)
+		s.runs("web", "n2@h")
+		_, rest, _ := strings.Cut(s.does("why web", 0, "the app last ran there at "), "the app last ran there at ")
+		if said := rest[:len(time.DateTime)]; said > lost.Format(time.DateTime) {
+			s.t.Errorf("the node was lost at %v, but the app has run there at %s", lost, said)
+		}
+	})
+}
+
 func TestRehearsalOfABetterNodeThatHadFailed(t *testing.T) {
 	scope.Slow(t)
 	onStage(t, webOnThree, func(s *stage) {

@@ -26,8 +26,11 @@ func (m *Machine) noteEarlierRun(a *app, rec *policy.AppRecord) {
 	}
 	run := old.Ran.Of(last)
 	if run.Node == "" || !old.Owner.Empty() {
-		if run.Node, run.At = last, max(run.At, old.Since); a.silence.session != "" && !a.isStopped() {
-			run.At = max(run.At, m.wallAt(a.silence.since))
+		run.Node = last
+		run.At = max(run.At, old.Since)
+		// This node may have noticed the silence long after it began, for example after its own boot.
+		if mb := m.memberOf[last]; mb != nil && mb.heartbeat.Session == a.silence.session && a.silence.session != "" && !a.isStopped() {
+			run.At = max(run.At, m.wallAt(min(mb.lastHeardAt, a.silence.since)))
 		}
 		rec.Ran = rec.Ran.With(run)
 	}

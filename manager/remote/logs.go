@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"unicode/utf8"
 
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/policy"
@@ -100,11 +101,19 @@ func (c Client) readTail(ctx context.Context, n node.Name, app policy.App, tail 
 		return
 	}
 	for i := range lines {
-		text := &lines[i].Text
-		if len(*text) > lineMax {
-			*text = (*text)[:lineMax] + "…"
-		}
-		*text = status.PlainText(*text)
+		lines[i].Text = status.PlainText(cutLine(lines[i].Text))
 	}
 	tail.Lines, tail.End = lines, end
+}
+
+// cutLine cuts a long line between two characters.
+func cutLine(text string) string {
+	if len(text) <= lineMax {
+		return text
+	}
+	end := lineMax
+	for end > lineMax-utf8.UTFMax && !utf8.RuneStart(text[end]) {
+		end--
+	}
+	return text[:end] + "…"
 }

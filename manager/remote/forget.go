@@ -33,7 +33,7 @@ func (forget) refresh(ctx context.Context, o *Order) (err error) {
 }
 
 func (forget) check(o *Order) error {
-	if o.app() != nil {
+	if a := o.app(); a != nil && !a.Singleton {
 		return failure("forget", "%s is an app of the nodes", o.App).WithHint("to forget its failures, run: regent reset " + string(o.App))
 	}
 	return nil

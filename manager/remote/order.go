@@ -105,6 +105,11 @@ func (o *Order) Others() string { return explain.OthersText(o.Before, o.Action) 
 
 func (o *Order) request() service.Request { return verbOf(o.Action).request(o.Action) }
 
+// warnings returns what a person should know before the order.
+func (o *Order) warnings() []string {
+	return slices.Concat(explain.RunLines(o.Before, o.Action), verbOf(o.Action).warnings(o))
+}
+
 // say tells the person of one thing that the order has achieved, in whole lines.
 func (o *Order) say(format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
@@ -135,7 +140,7 @@ func (c *Command) prepare(ctx context.Context, doc *status.Document, a explain.A
 	if err := o.request().CheckOrder(); err != nil {
 		return nil, &Error{Code: Invalid, What: a.Verb, Err: err}
 	}
-	c.warn(v.warnings(o)...)
+	c.warn(o.warnings()...)
 	return o, nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/regent/regent/internal/async"
@@ -27,12 +28,16 @@ func PreviewOf(doc *status.Document, a explain.Action) Preview {
 	if p.Refusal != "" {
 		return p
 	}
-	v, o := verbOf(a), &Order{Action: a, Before: doc}
-	if e, refused := errors.AsType[*Error](v.check(o)); refused {
-		p.Refusal = e.Err.Error()
+	o := &Order{Action: a, Before: doc}
+	if e, refused := errors.AsType[*Error](verbOf(a).check(o)); refused {
+		p.Refusal = Describe(&Error{Err: e.Err, Hint: e.Hint})
+		p.Steps = nil
 		return p
 	}
-	for _, line := range slices.Concat(v.warnings(o), remarksBefore(doc, o.request())) {
+	if a.Verb == VerbAccept {
+		p.Notes = []string{strings.Join(strings.Fields(o.LossText()), " ")}
+	}
+	for _, line := range slices.Concat(o.warnings(), remarksBefore(doc, o.request())) {
 		if !slices.Contains(p.Steps, line) && !slices.Contains(p.Notes, line) {
 			p.Notes = append(p.Notes, line)
 		}
@@ -45,6 +50,7 @@ func (p Picture) Preview(a explain.Action) Preview {
 	preview := PreviewOf(p.Document, a)
 	if p.Outdated {
 		preview.Refusal = "the cluster does not answer"
+		preview.Steps = nil
 	}
 	return preview
 }
@@ -73,6 +79,8 @@ func (c Client) Confirm(ctx context.Context, a explain.Action, seal string) (*Co
 		return nil, fmt.Errorf("nothing was done, because this is no longer possible: %s", p.Refusal)
 	case p.Seal() != seal:
 		return nil, ErrChanged
+	case p.LosesData && !a.LoseData && a.Verb == VerbAccept:
+		return nil, errors.New("nothing was done, because you have not accepted the loss of data")
 	case p.LosesData && !a.LoseData:
 		return nil, fmt.Errorf("nothing was done, because you have not accepted the loss of data. %s", trouble.ToMoveData(explain.Mover(doc, doc.FindApp(a.App)), a.App, a.Node))
 	}

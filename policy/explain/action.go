@@ -42,7 +42,7 @@ type Preview struct {
 	Title   string
 	Steps   []string
 	Warning string
-	Refusal string       // why the action is not possible now
+	Refusal string       // why the action is not possible now; Steps may have the details
 	Apps    []policy.App // the apps that will start, stop or move
 
 	LosesData bool // the Warning names a loss, and the action needs Action.LoseData
@@ -66,8 +66,12 @@ func PreviewOf(d *status.Document, action Action) Preview {
 		p.Refusal = d.Quorum.Problem()
 	case verb == "drain", verb == "undrain":
 		previewDrain(d, &p, action)
+	case verb == "forget" && action.Node != "":
+		previewForgetNode(d, &p, action.Node)
 	case a == nil && (action.App != "" || verb != "pause" && verb != "resume"):
 		p.Refusal = fmt.Sprintf("there is no app %q", action.App)
+	case verb == "forget":
+		previewForgetSingleton(&p, a)
 	case a != nil && a.Singleton:
 		p.Refusal = fmt.Sprintf("%s belongs to regent run, so the nodes don't control it", a.Name)
 	case a != nil && a.Follows != "" && (verb == "pause" || verb == "takeover"):
@@ -78,12 +82,20 @@ func PreviewOf(d *status.Document, action Action) Preview {
 		previewPause(d, &p, action, a)
 	case verb == "takeover":
 		previewTakeover(d, &p, a, action.Node)
+	case verb == "reset":
+		previewReset(d, &p, a, action)
+	case verb == "permit" && action.Permitted:
+		previewPermit(&p, a, action.Node)
+	case verb == "accept":
+		previewAccept(&p, a, action.Node)
+	case verb == "start" && action.On != "":
+		previewStartOn(d, &p, a, action.On)
 	case verb == "start":
 		previewStart(d, &p, a)
 	case verb == "stop":
-		previewStop(d, &p, a)
+		previewStop(d, &p, a, action)
 	case verb == "restart":
-		previewRestart(d, &p, a)
+		previewRestart(d, &p, a, action)
 	default:
 		p.Refusal = fmt.Sprintf("there is no action %q", verb)
 	}
@@ -98,7 +110,16 @@ func (a Action) title() string {
 		return fmt.Sprintf("Run %s now", a.App)
 	case "drain", "undrain":
 		return verb + " " + string(a.Node)
+	case "forget":
+		return verb + " " + cmp.Or(string(a.Node), string(a.App))
+	case "permit":
+		return fmt.Sprintf("Permit %s on %s", a.App, a.Node)
+	case "accept":
+		return fmt.Sprintf("Accept the data of %s on %s", a.App, a.Node)
 	default:
+		if a.On != "" {
+			return fmt.Sprintf("%s %s on %s", verb, a.App, a.On)
+		}
 		return verb + " " + cmp.Or(string(a.App), "all apps")
 	}
 }
@@ -143,7 +164,7 @@ func previewTakeover(d *status.Document, p *Preview, a *status.App, to node.Name
 		}
 		p.Steps = append(p.Steps, UnlikeLinesOfGroup(d, a, to)...)
 		for _, job := range followersOf(d, a) {
-			p.add("the job %s moves too. A run that is under way may finish first", job.Name)
+			p.add("the job %s moves too", job.Name)
 		}
 		for _, app := range slices.Backward(p.Apps) {
 			if a.Node != "" {
@@ -189,13 +210,15 @@ func previewStart(d *status.Document, p *Preview, a *status.App) {
 	p.add("%s stays started when nodes restart", a.Name)
 }
 
-func previewStop(d *status.Document, p *Preview, a *status.App) {
-	if a.Order.Is(policy.OrderStop) && (!a.Apart || a.Order.Name == string(a.Name)) { // otherwise it would return with the member that it needs
+func previewStop(d *status.Document, p *Preview, a *status.App, action Action) {
+	if a.Order.Is(policy.OrderStop) && (!a.Apart || a.Order.Name == string(a.Name) && !action.Group) { // otherwise it would return with the member that it needs
 		p.Refusal = status.OneLine(a.Order.Sentence(d.Zone))
 		return
 	}
-	p.Apps = reachOf(d, a)
-	for _, job := range jobsInReach(d, a) {
+	members, jobs := stoppedWith(d, a, action)
+	p.Apps = members
+	p.Steps = RunLines(d, action)
+	for _, job := range jobs {
 		p.add("the job %s stops too", job.Name)
 	}
 	for _, app := range slices.Backward(p.Apps) {
@@ -215,18 +238,19 @@ func previewStop(d *status.Document, p *Preview, a *status.App) {
 	}
 }
 
-func previewRestart(d *status.Document, p *Preview, a *status.App) {
+func previewRestart(d *status.Document, p *Preview, a *status.App, action Action) {
 	if len(a.Hosts()) == 0 || a.IsOut() {
 		p.Refusal = appSentence(a)
 		return
 	}
 	p.Apps = reachOf(d, a)
+	p.Steps = RunLines(d, action)
 	if a.Job != nil && a.Together == nil {
-		p.add("a run of %s that is under way is interrupted. The job stays on %s", a.Name, a.Node)
+		if !a.InRun() {
+			p.add("%s has no run under way, so there is nothing to end", a.Name)
+		}
+		p.add("the job stays scheduled on %s", a.Node)
 		return
-	}
-	for _, job := range jobsInReach(d, a) {
-		p.add("a run of %s that is under way is interrupted", job.Name)
 	}
 	for _, n := range a.Hosts() {
 		for _, app := range p.Apps {
@@ -277,7 +301,7 @@ func previewDrain(d *status.Document, p *Preview, action Action) {
 		p.add("the drain ends now. It was ordered %s", status.OneLine(n.Drain.Details(d.Zone)))
 		p.add("%s may run apps again, and its local apps start", n.Name)
 		for i := range d.Apps {
-			if a := &d.Apps[i]; a.State != status.AppStopped && prefers(a, n.Name) && !a.Candidate(n.Name).Incomplete {
+			if a := &d.Apps[i]; returnsTo(a, n.Name) {
 				p.Apps = append(p.Apps, a.Name)
 				p.add("%s moves to %s, unless a pause, its settings or a takeover hold it", a.Name, n.Name)
 			}
@@ -286,9 +310,10 @@ func previewDrain(d *status.Document, p *Preview, action Action) {
 		p.Refusal = status.OneLine(n.Drain.Sentence(d.Zone))
 	default:
 		var cause policy.App
-		if p.Steps, cause = DrainSteps(d, action.Node, false); cause != "" {
+		if p.Steps, cause = DrainSteps(d, action.Node, action.Force); cause != "" {
 			p.Refusal = fmt.Sprintf("some apps can't move. To see why, run: regent why %s. To stop such apps, run: regent drain %s --force", cause, action.Node)
-		} else if a := StaysWithData(d, action.Node); a != nil {
+			return
+		} else if a := StaysWithData(d, action.Node); a != nil && !action.Force {
 			p.Warning = fmt.Sprintf("%s would stay. %s", a.Name, trouble.MoveWithoutLoss(Mover(d, a)))
 		}
 		p.add("%s takes no app until the drain ends, even if it restarts", action.Node)
@@ -296,6 +321,11 @@ func previewDrain(d *status.Document, p *Preview, action Action) {
 			p.Warning = fmt.Sprintf("don't stop %s after the drain, because %s", action.Node, QuorumLoss(d, action.Node))
 		}
 	}
+}
+
+// returnsTo reports whether the app may move to node n when that node can run it again.
+func returnsTo(a *status.App, n node.Name) bool {
+	return a.State != status.AppStopped && prefers(a, n) && !a.Candidate(n).Incomplete
 }
 
 // prefers reports whether node n comes earlier in the app's list than the node that has the app now.

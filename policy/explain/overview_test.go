@@ -113,7 +113,8 @@ func TestPreviews(t *testing.T) {
 		{Action{Verb: "undrain", Node: "n1@h"}, true, "is not drained"},
 		{Action{Verb: "pause"}, false, "stays down"},
 		{Action{Verb: "resume"}, true, "no such pause"},
-		{Action{Verb: "forget", App: "db"}, true, "there is no action"},
+		{Action{Verb: "forget", Node: "gone@h"}, false, "only if the machine is gone for good"},
+		{Action{Verb: "reload", App: "db"}, true, "there is no action"},
 		{Action{}, true, "there is no app"},
 	} {
 		if p := PreviewOf(shop(), c.Action); !strings.Contains(p.Facts(), c.want) || (p.Refusal != "") != c.refused {

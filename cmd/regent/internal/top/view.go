@@ -163,7 +163,11 @@ func (m *model) longText() []line {
 	case m.screen == problems:
 		return m.wrap(explain.Normal, m.picture.Headline.Problems...)
 	case m.screen == confirm && p.Refusal != "":
-		return m.wrap(explain.Warning, p.Title, "This is not possible: "+p.Refusal)
+		lines := m.wrap(explain.Warning, p.Title, "This is not possible: "+p.Refusal)
+		for _, step := range p.Steps {
+			lines = append(lines, m.wrap(explain.Normal, "- "+step)...)
+		}
+		return lines
 	case m.screen == confirm:
 		lines := m.wrap(explain.Normal, p.Title+"?")
 		if p.Warning != "" {

@@ -112,13 +112,9 @@ func (f *runFollower) print(ctx context.Context, log *nodeLog) {
 }
 
 func (f *runFollower) exit(r job.Result) error {
-	if r.Outcome == job.Succeeded {
-		fmt.Fprintf(f.command.ErrOrStderr(), "the run of %s has succeeded on %s\n", f.app.Name, r.Node)
-		return nil
+	text, err := remote.RunOutcome(f.app.Name, r)
+	if err == nil {
+		fmt.Fprintln(f.command.ErrOrStderr(), text)
 	}
-	e := failure("trigger", "%s: %s", f.app.Name, status.OneLine(r.String()))
-	if r.Status > 0 && r.Status < 256 {
-		e.Code = r.Status
-	}
-	return e
+	return err
 }

@@ -62,10 +62,15 @@ func (trigger) do(ctx context.Context, o *Order) error {
 // RunResult returns an empty result while the run has none, or the cluster does not tell. logEnded says that the job's log has the end of the run.
 func (c *Command) RunResult(ctx context.Context, name policy.App, run job.Run, logEnded bool) (job.Result, error) {
 	doc, a, err := c.AppStatus(ctx, name)
-	switch {
-	case doc == nil || doc.Node == "" && err != nil || !doc.Quorum.OK:
+	if doc == nil || doc.Node == "" && err != nil || !doc.Quorum.OK {
 		return job.Result{}, nil // the run may outlive the trouble
-	case err != nil: // the nodes don't know the job, so no result will come
+	}
+	return resultOf(a, name, run, logEnded)
+}
+
+// resultOf is like RunResult, for a job's entry in a status with a quorum. That entry may be nil.
+func resultOf(a *status.App, name policy.App, run job.Run, logEnded bool) (job.Result, error) {
+	if a == nil { // the nodes don't know the job, so no result will come
 		removed := job.Result{Run: run, Outcome: job.Interrupted, Reason: "the job was removed"}
 		return job.Result{}, failure("trigger", "%s: %s", name, status.OneLine(removed.String()))
 	}
@@ -84,4 +89,16 @@ func (c *Command) RunResult(ctx context.Context, name policy.App, run job.Run, l
 		return job.Result{Run: run, Outcome: job.Interrupted, Reason: fmt.Sprintf("%s has lost the job", run.Node)}, nil
 	}
 	return job.Result{}, nil
+}
+
+// RunOutcome returns the sentence about a run that has succeeded, or else an error with the run's exit status.
+func RunOutcome(name policy.App, r job.Result) (string, error) {
+	if r.Outcome == job.Succeeded {
+		return fmt.Sprintf("the run of %s has succeeded on %s", name, r.Node), nil
+	}
+	e := failure("trigger", "%s: %s", name, status.OneLine(r.String()))
+	if r.Status > 0 && r.Status < 256 {
+		e.Code = r.Status
+	}
+	return "", e
 }

@@ -45,8 +45,8 @@ const (
 	ExitStartTimeout ExitKind = "start_timeout" // the node killed the app because its start took too long
 )
 
-// clean reports whether the app has simply finished its work.
-func (e *Exit) clean() bool {
+// Clean reports whether the app has simply finished its work.
+func (e *Exit) Clean() bool {
 	return e.Status == 0 && !e.Cause.CrashLoop && !e.Cause.NeverReady && (e.Cause.Kind == "" || e.Cause.Kind == ExitStatus) || e.Cause == ExitCause{Kind: ExitReturned}
 }
 

@@ -35,7 +35,7 @@ func (a *App) ShouldRun() bool {
 	case a.State != AppStopped:
 		return true
 	case a.Cause == CauseEnded:
-		return a.LastExit == nil || !a.LastExit.clean()
+		return a.LastExit == nil || !a.LastExit.Clean()
 	}
 	return false
 }

@@ -132,7 +132,7 @@ voter-server:
 # Needs npm, and Debian's chromium, tmux and prometheus. A test that fails leaves a screenshot in bin/screenshots.
 SCREENS = go test -tags screens ./tests/external -count=1 -timeout 15m
 screens: ## the page in a real browser, regent top in tmux, and the alert rules
-	$(call GATE,./tests/external) -tags screens -run 'TestPage(Follows|Carries|IsLight)|TestTopInTmux|TestAlertRules'
+	$(call GATE,./tests/external) -tags screens -run 'TestPage(Follows|Carries|IsLight|Tells)|TestTopInTmux|TestAlertRules'
 
 pictures: ## makes docs/pictures from the real page
 	$(SCREENS) -run 'TestPage(Follows|Carries)' -rewrite

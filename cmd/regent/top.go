@@ -9,7 +9,6 @@ import (
 
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/cmd/regent/internal/top"
-	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/policy/access"
 )
 
@@ -39,7 +38,7 @@ Before t and d change anything, they show what will happen, and ask.`,
 				ctx, end := c.cancelOnLoginRefusal(ctx, &err)
 				defer end()
 				o := top.Options{MayAct: slices.Contains(c.role().Verbs(), service.VerbTakeover), Colours: acceptsEscapes(cmd.OutOrStdout())}
-				return top.Run(ctx, top.Remote{Watcher: remote.NewWatcher(c.Client), MayReadLogs: c.mayReadLogs()}, o)
+				return top.Run(ctx, top.Remote{Watcher: c.newWatcher(), MayReadLogs: c.mayReadLogs()}, o)
 			})
 		},
 	}

@@ -110,6 +110,13 @@ func (f *uiFlags) listen() (*web.Listener, string, error) {
 // role returns the role of the login. A login without a role has the cookie, or is in the nodes' account of an external NATS.
 func (t *target) role() access.Role { return cmp.Or(t.who.Role, access.Holder) }
 
+// newWatcher returns a Watcher that can tell a refused login from a lost cluster.
+func (c *client) newWatcher() *remote.Watcher {
+	w := remote.NewWatcher(c.Client)
+	c.onEachRefusal.Store(new(w.Refused))
+	return w
+}
+
 func (f *uiFlags) serve(ctx context.Context, c *client, l *web.Listener, url string) (err error) {
 	ctx, end := c.cancelOnLoginRefusal(ctx, &err)
 	defer end()
@@ -117,7 +124,7 @@ func (f *uiFlags) serve(ctx context.Context, c *client, l *web.Listener, url str
 	defer page.Close()
 	defer web.Serve(l, page, newLogger(outliveOutput(f.command), journal.TextHandler, nil))()
 	visitor := web.Visitor{
-		Name: cmp.Or(c.who.Name, userName()), User: userName(), Watcher: remote.NewWatcher(c.Client),
+		Name: cmp.Or(c.who.Name, userName()), User: userName(), Watcher: c.newWatcher(),
 		Role: func() (access.Role, error) { return c.role(), nil },
 	}
 	newLink := func() string {
@@ -135,8 +142,14 @@ func (f *uiFlags) serve(ctx context.Context, c *client, l *web.Listener, url str
 	}()
 	f.openBrowser(ctx, link, 30*time.Second)
 	<-ctx.Done()
+	if errors.Is(context.Cause(ctx), bus.ErrRefused) {
+		bus.Sleep(f.command.Context(), lastUpdateMax)
+	}
 	return nil
 }
+
+// lastUpdateMax is how long open pages may need to learn that the login is refused. They keep showing that when the command has ended.
+const lastUpdateMax = 2 * time.Second
 
 func (f *uiFlags) linkToNode(ctx context.Context, c *client) error {
 	ctx, cancel := context.WithTimeout(ctx, reachMax)

@@ -2,14 +2,17 @@ package remote
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"reflect"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/bus"
+	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/policy/access/requests"
 	"github.com/regent/regent/policy/explain"
@@ -24,6 +27,7 @@ type Picture struct {
 	Rows     []explain.Row
 	Taken    time.Time // when a node last confirmed the document; zero: never
 	Outdated bool      // no node answers. Headline says so
+	Refused  bool      // the cause of that is the login
 }
 
 // lifetime is how long a picture is used if no event comes. A large status costs a node more, so it is read less often.
@@ -44,6 +48,11 @@ func (p Picture) outdated(cause error) Picture {
 	p.Headline = explain.Headline{Tone: explain.Alarm, Title: "The cluster does not answer", Problems: []string{
 		status.OneLine(cause.Error()) + ". Check the nodes and the network. Run: regent doctor",
 	}}
+	p.Refused = errors.Is(cause, bus.ErrRefused) || service.Code(cause) == service.CodeForbidden
+	if p.Refused {
+		p.Headline.Title = "The cluster refuses this login"
+		p.Headline.Problems = []string{status.OneLine(cause.Error()) + ". The login may be revoked or expired. Ask somebody who has the cookie for a new one"}
+	}
 	if !p.Taken.IsZero() {
 		p.Headline.Facts = []string{fmt.Sprintf("this picture is from %s, and may be wrong now", p.Taken.Format(status.TimeFormat))}
 	}
@@ -53,6 +62,8 @@ func (p Picture) outdated(cause error) Picture {
 // Watcher keeps a picture of the cluster for several readers. It does nothing while nobody looks.
 type Watcher struct {
 	Client
+
+	refusal atomic.Pointer[error] // see Refused
 
 	mu      sync.Mutex
 	picture Picture
@@ -66,11 +77,17 @@ func NewWatcher(c Client) *Watcher {
 	return &Watcher{Client: c, picture: Picture{Document: empty}}
 }
 
+// Refused tells the Watcher that a server has refused the login. Until a node answers again, the picture names that as the cause.
+func (w *Watcher) Refused(err error, _ time.Time) { w.refusal.Store(&err) }
+
 // lookMax is how long a reader waits for a node. It is longer than the time in which the client tries the next node.
 const lookMax = 3 * time.Second
 
 // Look returns a picture that is at most maxAge old, or else an outdated one.
 func (w *Watcher) Look(ctx context.Context, maxAge time.Duration) Picture {
+	if !w.Service.Conn.IsConnected() { // the picture can't be confirmed, and asking costs nothing
+		maxAge = 0
+	}
 	w.mu.Lock()
 	if w.asking == nil && time.Since(w.asked) >= maxAge {
 		w.asked, w.asking = time.Now(), make(chan struct{})
@@ -95,7 +112,11 @@ func (w *Watcher) ask(ctx context.Context, p Picture) {
 		preferred = ""
 	}
 	doc, err := w.Status(ctx, preferred)
+	if refusal := w.refusal.Load(); err != nil && refusal != nil {
+		err = *refusal
+	}
 	if err == nil {
+		w.refusal.Store(nil)
 		doc = new(requests.WithoutArguments(*doc)) // viewers may share this picture
 	}
 	switch {

@@ -1,12 +1,12 @@
 package web
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"sync"
@@ -31,6 +31,7 @@ type confirmView struct {
 	Preview remote.Preview
 	Seal    string
 	Time    string // the field "for", as the person has typed it
+	With    string // a flag of the command line, without its dashes
 	Error   string // why the confirmation was refused
 	denied  string
 }
@@ -39,19 +40,50 @@ func newConfirmView(v *visit) view { return readAction(v) }
 
 func readAction(v *visit) *confirmView {
 	field := func(name string) string { return strings.TrimSpace(v.request.FormValue(name)) }
-	c := &confirmView{Time: field("for")}
+	c := &confirmView{Time: field("for"), With: field("with")}
 	c.Action = explain.Action{Verb: field("do"), App: policy.App(field("app")), Node: node.Name(field("node")), Reason: field("reason")}
 	c.LoseData = v.request.PostFormValue("lose_data") == "true"
+	switch c.Verb + " " + c.With {
+	case "reset accept-settings":
+		c.AcceptSettings = true
+	case "reset forget-ports":
+		c.ForgetPorts = true
+	case "stop group":
+		c.Group = true
+	case "drain force":
+		c.Force = true
+	}
+	c.Action = normalized(c.Action)
 	if c.Time != "" {
 		var err error
 		if c.For, err = parseDuration(c.Time); err != nil || c.For < time.Second {
 			c.Error = fmt.Sprintf("%q is not a duration of at least a second. Write, for example, 30m or 2h", c.Time)
 		}
 	}
-	if !v.may(service.VerbTakeover) {
+	if !v.mayAct() {
 		c.denied = fmt.Sprintf("%s has the role %s, which may only read. Actions need the role operator", v.Name, v.role)
+	} else if c.Verb == service.VerbForget && !v.may(service.VerbForget) {
+		c.denied = fmt.Sprintf("%s has the role %s. This action needs the role admin", v.Name, v.role)
 	}
 	return c
+}
+
+// normalized gives the one node of a link or a form the meaning that it has for the verb.
+func normalized(a explain.Action) explain.Action {
+	a.Permitted = a.Verb == service.VerbPermit // no advice takes a permission away
+	if a.Verb == service.VerbStart {
+		a.On = a.Node
+	}
+	return a
+}
+
+// Link returns the URL of the preview.
+func (v *confirmView) Link() string {
+	link := doLink(v.Verb, v.App, v.Node)
+	if v.With != "" {
+		link += "&with=" + url.QueryEscape(v.With)
+	}
+	return link
 }
 
 func (v *confirmView) head() head { return head{Template: "confirm", Title: v.Preview.Title} }
@@ -60,7 +92,10 @@ func (v *confirmView) update(_ context.Context, p remote.Picture, _ bool) bool {
 	if v.Seal == "" {
 		v.Preview = p.Preview(v.Action)
 		v.Seal = v.Preview.Seal()
-		v.Preview.Refusal = cmp.Or(v.denied, v.Preview.Refusal)
+		if v.denied != "" {
+			v.Preview.Refusal = v.denied
+			v.Preview.Steps = nil
+		}
 	}
 	return false
 }
@@ -113,11 +148,32 @@ type action struct {
 
 	id      string
 	by      *Visitor
+	order   *remote.Confirmed
 	cancel  context.CancelFunc
 	done    atomic.Bool
 	ended   time.Time // set before done, like outcome and err
 	outcome remote.Outcome
 	err     error
+
+	final atomic.Pointer[remote.Sequel] // kept, because the status has only the latest exit and the latest runs
+}
+
+// sequel says what has become of an action that has succeeded.
+func (a *action) sequel(ctx context.Context, w *remote.Watcher, p remote.Picture) remote.Sequel {
+	if final := a.final.Load(); final != nil {
+		return *final
+	}
+	if p.Taken.Before(a.ended.Add(clockSlack)) { // the picture may be from before the action
+		p = w.Look(ctx, time.Since(a.ended))
+	}
+	if p.Outdated {
+		return remote.Sequel{Pending: true, Text: "the cluster has taken the command, but does not answer now"}
+	}
+	s := a.order.Sequel(p.Document)
+	if s.Final() {
+		a.final.Store(&s)
+	}
+	return s
 }
 
 func (a *action) isDone() bool { return a.done.Load() }
@@ -151,7 +207,7 @@ func (as *actions) start(by *Visitor, what explain.Action, order *remote.Confirm
 		as.all = slices.Delete(as.all, i, i+1)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	a := &action{Action: what, Preview: order.Preview, Began: time.Now(), id: strings.ToLower(rand.Text()[:12]), by: by, cancel: cancel}
+	a := &action{Action: what, Preview: order.Preview, Began: time.Now(), id: strings.ToLower(rand.Text()[:12]), by: by, order: order, cancel: cancel}
 	as.all = append(as.all, a)
 	as.workers.Go(func() {
 		defer cancel()
@@ -176,12 +232,14 @@ func (as *actions) close() {
 type progressView struct {
 	*action // nil: the page no longer has it
 	lastPicture
-	client remote.Client
+	client  remote.Client
+	watcher *remote.Watcher
 
 	Done, Unknown bool
-	Error         string
+	Error, Hint   string
+	Outcome       []string // what the command line would print
+	Sequel        remote.Sequel
 	Warnings      []string
-	Took          time.Duration
 	Rows          []appRow
 	Events        []audit.Event
 	At            uint64 // always 0; the template of the events has it
@@ -189,7 +247,7 @@ type progressView struct {
 
 func (p *Page) newProgressView(v *visit) view {
 	a := p.actions.find(func(a *action) bool { return a.id == v.request.PathValue("id") })
-	return &progressView{action: a, client: v.client(v.request)}
+	return &progressView{action: a, client: v.client(v.request), watcher: v.Watcher}
 }
 
 // Known reports whether the page still has the action.
@@ -199,7 +257,23 @@ func (v *progressView) head() head {
 	if !v.Known() {
 		return head{Template: "progress", Title: "Unknown action", NotFound: true}
 	}
-	return head{Template: "progress", Title: v.Preview.Title, Quick: !v.Done, Waits: !v.Done}
+	return head{Template: "progress", Title: v.Preview.Title, Quick: v.waits(), Waits: v.waits()}
+}
+
+func (v *progressView) waits() bool { return !v.Done || v.Sequel.Pending }
+
+// Setback says why the sequel is bad. The buttons below it stand for the error's hint.
+func (v *progressView) Setback() string { return errors.Unwrap(v.Sequel.Err).Error() }
+
+// Tone is that of the result. It is Normal only while all that is known is good.
+func (v *progressView) Tone() explain.Tone {
+	switch {
+	case v.Error != "" || v.Sequel.Err != nil:
+		return explain.Alarm
+	case v.waits():
+		return explain.Warning
+	}
+	return explain.Normal
 }
 
 func (v *progressView) update(ctx context.Context, p remote.Picture, news bool) bool {
@@ -208,11 +282,25 @@ func (v *progressView) update(ctx context.Context, p remote.Picture, news bool) 
 	}
 	changed := v.isNew(p)
 	if !v.Done && v.isDone() {
-		v.Done, v.Unknown, v.Took, changed = true, remote.Unfinished(v.err), v.ended.Sub(v.Began), true
+		changed = true
+		v.Done = true
+		v.Unknown = remote.Unfinished(v.err)
 		v.Warnings = v.outcome.Warnings
 		if v.err != nil {
 			v.Error = remote.Describe(v.err)
 		}
+		if e, ok := errors.AsType[*remote.Error](v.err); ok && !v.Unknown { // the error may quote an app, so only its hint gets links
+			v.Error = v.err.Error()
+			v.Hint = e.Hint
+		}
+		if v.Verb != remote.VerbTrigger { // its text only says where to look for the result
+			v.Outcome = slices.Collect(strings.Lines(v.outcome.Text))
+		}
+	}
+	if v.Done && v.err == nil {
+		before := v.Sequel
+		v.Sequel = v.sequel(ctx, v.watcher, p)
+		changed = changed || v.Sequel != before
 	}
 	affects := func(app policy.App) bool { return app != "" && (app == v.App || slices.Contains(v.Preview.Apps, app)) }
 	v.Rows = nil
@@ -223,7 +311,7 @@ func (v *progressView) update(ctx context.Context, p remote.Picture, news bool) 
 	}
 	if news {
 		f := kv.EventFilter{Since: v.Began.Add(-clockSlack)}
-		if v.Done {
+		if v.Done && v.Sequel == (remote.Sequel{}) { // otherwise the steps go on
 			f.Until = v.ended.Add(clockSlack)
 		}
 		v.Events = slices.DeleteFunc(v.client.Events(ctx, p, f, 0, eventsMax).List, func(e audit.Event) bool {

@@ -47,7 +47,7 @@ type appNode struct {
 	Owns     bool
 	Unable   bool
 	IfLost   string
-	Move     *Offer
+	Offers   []Offer
 }
 
 func newAppView(v *visit) view {
@@ -99,6 +99,9 @@ func (v *appView) MayMove() bool {
 	return slices.ContainsFunc(v.Row.Seats, func(s explain.Seat) bool { return s.IsNext })
 }
 
+// Ending says how an epoch has gone.
+func (v *appView) Ending(m explain.Move) explain.Ending { return m.Ending(v.Row.App) }
+
 // EndsWith reports whether a singleton has run nowhere since this move's run. The history may lack that end: a lost machine writes nothing.
 func (v *appView) EndsWith(m explain.Move) bool {
 	return v.Row.Singleton && v.Row.State != status.AppRunning && m.Claim.Epoch == v.Moves[len(v.Moves)-1].Claim.Epoch
@@ -118,10 +121,11 @@ func (v *appView) describe(p remote.Picture) {
 		return
 	}
 	v.Row = &p.Rows[i]
-	a, mayAct := v.Row.App, v.visit.may(service.VerbTakeover) && !v.Row.Singleton
+	a, mayAct := v.Row.App, v.visit.mayAct() && !v.Row.Singleton
 	v.Why = explain.WhyOf(p.Document, a)
 	if mayAct {
 		v.Offers = []Offer{offer(p, "Start", "start", a, ""), offer(p, "Restart", "restart", a, ""), offer(p, "Stop", "stop", a, ""), offer(p, "Pause", "pause", a, "")}
+		v.Offers = append(v.Offers, offer(p, "Reset", "reset", a, ""))
 		if a.Job != nil {
 			v.Offers = slices.Insert(v.Offers, 0, offer(p, "Run now", "trigger", a, ""))
 		}
@@ -131,8 +135,9 @@ func (v *appView) describe(p remote.Picture) {
 	}
 	for _, c := range v.Why.Candidates {
 		row := appNode{Name: c.Node, Standing: c.Text, Past: c.Past, Owns: c.Node == a.Node, Unable: c.Standing.Unable()}
-		if row.IfLost, _ = ifLost(p, a, c.Node); mayAct && !row.Owns && a.Follows == "" {
-			row.Move = new(offer(p, "Move here", "takeover", a, c.Node))
+		row.IfLost, _ = ifLost(p, a, c.Node)
+		if mayAct {
+			row.Offers = offersOn(p, a, c.Candidate)
 		}
 		v.Nodes = append(v.Nodes, row)
 	}
@@ -143,11 +148,37 @@ func (v *appView) describe(p remote.Picture) {
 		if text, hits := ifLost(p, a, n.Name); slices.Contains(a.Hosts(), n.Name) {
 			v.Nodes = append(v.Nodes, appNode{Name: n.Name, Standing: "runs it", Owns: true, IfLost: text})
 		} else if slices.Contains(a.DownOn, n.Name) {
-			v.Nodes = append(v.Nodes, appNode{Name: n.Name, Standing: "should run it, but does not", Unable: true})
+			row := appNode{Name: n.Name, Standing: "should run it, but does not", Unable: true}
+			if mayAct {
+				row.Offers = []Offer{offer(p, "Start here", "start", a, n.Name)}
+			}
+			v.Nodes = append(v.Nodes, row)
 		} else if hits {
 			v.Nodes = append(v.Nodes, appNode{Name: n.Name, Standing: "not in the list", IfLost: text})
 		}
 	}
+}
+
+// offersOn returns the move to a node, and the step that makes the node able to run the app.
+func offersOn(p remote.Picture, a *status.App, c status.Candidate) (offers []Offer) {
+	if c.Node != a.Node && a.Follows == "" {
+		offers = append(offers, offer(p, "Move here", "takeover", a, c.Node))
+	}
+	var repair Offer
+	switch {
+	case c.Standing == status.StandingDenied:
+		repair = offer(p, "Permit", "permit", a, c.Node)
+	case c.Standing == status.StandingUnstarted && a.State != status.AppStopped:
+		repair = offer(p, "Start here", "start", a, c.Node)
+	case c.Standing == status.StandingDrained:
+		repair = Offer{Label: "Undrain", Link: doLink("undrain", "", c.Node)}
+	case explain.AwaitsAcceptance(a, c):
+		repair = offer(p, "Accept its data", "accept", a, c.Node)
+	}
+	if repair.Link != "" && repair.Refusal == "" {
+		offers = append(offers, repair)
+	}
+	return offers
 }
 
 // ifLost says what would happen to the app if a node went down, and whether that is worse than now.
@@ -159,11 +190,12 @@ func ifLost(p remote.Picture, a *status.App, n node.Name) (text string, hits boo
 	return f.Sentence(), f.Fate == explain.FateHomeless && explain.QuorumLoss(p.Document, n) != ""
 }
 
-// Offer is an action as a button. If Refusal is set, the button is grey.
+// Offer is an action as a button. If Refusal is set, the button is grey, and leads to the reason.
 type Offer struct{ Label, Link, Refusal string }
 
 func offer(p remote.Picture, label, verb string, a *status.App, n node.Name) Offer {
-	return Offer{Label: label, Link: doLink(verb, a.Name, n), Refusal: p.Preview(explain.Action{Verb: verb, App: a.Name, Node: n}).Refusal}
+	preview := p.Preview(normalized(explain.Action{Verb: verb, App: a.Name, Node: n}))
+	return Offer{Label: label, Link: doLink(verb, a.Name, n), Refusal: preview.Refusal}
 }
 
 // withNewest adds the app's present epoch, if the history lacks it. That move has no steps.

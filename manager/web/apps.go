@@ -55,7 +55,7 @@ func newAppsView(v *visit) view {
 	}
 	return &appsView{
 		Filter: q.Get("q"), By: cmp.Or(q.Get("by"), explain.ByState), OnlyProblems: q.Has("problems"), Skip: max(skip, 0),
-		MayAct: v.may(service.VerbTakeover), link: link,
+		MayAct: v.mayAct(), link: link,
 	}
 }
 

@@ -3,6 +3,7 @@ package web
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net/url"
 	"slices"
 	"strconv"
@@ -30,12 +31,18 @@ type eventsView struct {
 	before uint64
 
 	Types   []audit.EventType
-	Error   string // in the filter
-	At      uint64 // the event that a link points to
+	Error   string   // in the filter
+	Choices []choice // the nodes that the filter may mean, if there are several
+	At      uint64   // the event that a link points to
 	Events  []audit.Event
 	Missing string
 	Older   string
 	loaded  bool
+}
+
+type choice struct {
+	Node node.Name
+	Link string
 }
 
 func newEventsView(v *visit) view {
@@ -92,6 +99,9 @@ func (v *eventsView) update(ctx context.Context, p remote.Picture, news bool) bo
 	if v.Error != "" || v.Missing == "" && (!news || v.loaded && v.Past()) {
 		return false
 	}
+	if !v.findNode(p) {
+		return true
+	}
 	events := v.client.Events(ctx, p, v.filter, v.before, eventsMax)
 	if v.Missing = events.Missing; v.Missing != "" && len(events.List) == 0 {
 		return true // the old events are better than none
@@ -104,6 +114,28 @@ func (v *eventsView) update(ctx context.Context, p remote.Picture, news bool) bo
 		v.Older = "/events?" + v.query.Encode()
 	}
 	return true
+}
+
+// findNode completes a part of a node's name. A whole name stays, because the history also has nodes that are forgotten.
+// The result is false if the part fits several nodes.
+func (v *eventsView) findNode(p remote.Picture) bool {
+	part := v.Field("node")
+	if _, err := node.Parse(part); part == "" || err == nil {
+		return true
+	}
+	v.Choices = nil
+	for _, n := range p.KnownNodes() {
+		if strings.Contains(strings.ToLower(string(n.Name)), strings.ToLower(part)) {
+			query := maps.Clone(v.query)
+			query.Set("node", string(n.Name))
+			v.Choices = append(v.Choices, choice{n.Name, "/events?" + query.Encode()})
+		}
+	}
+	if len(v.Choices) == 1 {
+		v.filter.Node = v.Choices[0].Node
+		v.Choices = nil
+	}
+	return len(v.Choices) == 0
 }
 
 // Lost reports whether a link points to an event that the page can't show.

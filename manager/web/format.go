@@ -4,9 +4,7 @@ import (
 	"fmt"
 	"html/template"
 	"net/url"
-	"regexp"
 	"strings"
-	"sync"
 	"time"
 	"unicode"
 	"unicode/utf8"
@@ -20,8 +18,7 @@ import (
 var templateFuncs = template.FuncMap{
 	"static":    func(name string) string { return "/static/" + name + "?v=" + staticVersion() },
 	"sentence":  sentence,
-	"prose":     prose,
-	"plain":     func(text string) string { return status.OneLine(status.PlainText(text)) },
+	"plain":     plain,
 	"short":     short,
 	"since":     since,
 	"exact":     func(t time.Time) string { return t.Local().Format("2006-01-02 15:04:05.000") },
@@ -32,9 +29,15 @@ var templateFuncs = template.FuncMap{
 	"whatText":  explain.WhatText,
 	"nodeTone":  explain.NodeTone,
 	"nodeState": explain.NodeStateText,
-	"appLink":   func(app policy.App) string { return "/apps/" + url.PathEscape(string(app)) },
+	"appLink":   appLink,
 	"eventLink": eventLink,
 	"doLink":    doLink,
+}
+
+// plain makes one line of a text that may come from any program.
+func plain(text string) string {
+	text = strings.ReplaceAll(strings.TrimSpace(text), "\n", "; ") // PlainText would show a line break as a broken character
+	return status.OneLine(status.PlainText(text))
 }
 
 // sentence begins a text with a capital letter, and ends it with a full stop. Use it only if the text does not begin with a name.
@@ -44,24 +47,6 @@ func sentence(text string) string {
 		return ""
 	}
 	return string(unicode.ToUpper(first)) + strings.TrimSuffix(text[size:], ".") + "."
-}
-
-// prose escapes a text, and sets the commands in it apart. A command becomes a link if a page shows the same.
-func prose(text string) template.HTML {
-	escaped := template.HTMLEscapeString(status.OneLine(status.PlainText(text)))
-	marked := commandInText().ReplaceAllString(escaped, "$1<code>$2</code>$3")
-	marked = whyCommand().ReplaceAllString(marked, `<a href="/apps/$1">$0</a>`)
-	return template.HTML(eventsCommand().ReplaceAllString(marked, `<a href="/events?app=$1">$0</a>`))
-}
-
-var (
-	commandInText = lazyRegexp(`(: )(regent [a-z].*?)(\. |$)`)
-	whyCommand    = lazyRegexp(`<code>regent why (\w[\w@-]*)</code>`)
-	eventsCommand = lazyRegexp(`<code>regent events --app (\w[\w@-]*)</code>`)
-)
-
-func lazyRegexp(pattern string) func() *regexp.Regexp {
-	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(pattern) })
 }
 
 // short cuts a text for a list. The app's own page has all of it.
@@ -91,7 +76,7 @@ func eventLink(e audit.Event) string {
 // doLink returns the URL of an action's preview. app and node may be empty.
 func doLink(verb string, app, node any) string {
 	var link strings.Builder
-	link.WriteString("/do?do=" + verb)
+	link.WriteString("/do?do=" + url.QueryEscape(verb))
 	for _, field := range [][2]string{{"app", fmt.Sprint(app)}, {"node", fmt.Sprint(node)}} {
 		if field[1] != "" {
 			link.WriteString("&" + field[0] + "=" + strings.ReplaceAll(url.QueryEscape(field[1]), "%40", "@"))
@@ -99,3 +84,5 @@ func doLink(verb string, app, node any) string {
 	}
 	return link.String()
 }
+
+func appLink(app policy.App) string { return "/apps/" + url.PathEscape(string(app)) }

@@ -154,6 +154,9 @@ type visit struct {
 // may reports whether the role allows a request. The nodes check that again.
 func (v *visit) may(verb string) bool { return slices.Contains(v.role.Verbs(), verb) }
 
+// mayAct reports whether the role allows actions and logs.
+func (v *visit) mayAct() bool { return v.may(service.VerbTakeover) }
+
 // identify returns an error with a sentence for the person.
 func (p *Page) identify(r *http.Request) (*visit, error) {
 	v := p.sessions.find(sessionOf(r), false)

@@ -105,14 +105,31 @@ type head struct {
 type frame struct {
 	remote.Picture
 	head
-	View any
-	Name string // of the visitor
-	Role string
+	advisor
+	View   any
+	Name   string // of the visitor
+	Role   string
+	MayAct bool
 }
 
 func newFrame(v *visit, p remote.Picture, content view) frame {
-	return frame{Picture: p, head: content.head(), View: content, Name: v.Name, Role: string(v.role)}
+	return frame{
+		Picture: p, head: content.head(), advisor: newAdvisor(p.Document, v), View: content,
+		Name: v.Name, Role: string(v.role), MayAct: v.mayAct(),
+	}
 }
+
+// advisedRow is what the template of a row gets.
+type advisedRow struct {
+	appRow
+	advisor
+}
+
+// Advised adds to a row what its notes need.
+func (f frame) Advised(r appRow) advisedRow { return advisedRow{r, f.advisor} }
+
+// HasLogs reports whether the reader can see the app's output.
+func (r advisedRow) HasLogs() bool { return r.mayAct && !r.Singleton }
 
 // Age returns for the script how old the picture is, in milliseconds.
 func (f frame) Age() int64 { return time.Since(f.Taken).Milliseconds() }
@@ -157,6 +174,7 @@ const notShown = "The page can't be shown: "
 
 // notice is a page for people who are not logged in. It tells nothing about the cluster.
 type notice struct {
+	advisor
 	Title  string
 	Lines  []string
 	Reload bool

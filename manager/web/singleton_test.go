@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/regent/regent/manager/remote"
+	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/status"
@@ -20,9 +21,14 @@ func TestAFailedSingletonIsRed(t *testing.T) {
 	var pages strings.Builder
 	pages.WriteString(s.ask("GET", s.url, "Cookie", header(cookie)).Body.String())
 
+	doc.ShowSingletons()
 	v := &appView{Name: "worker", Row: &explain.Row{App: &deadWorker, Tone: explain.Alarm}, Why: explain.WhyOf(doc, &deadWorker)}
-	v.setMoves([]explain.Move{{Claim: audit.Event{Node: "pid1@h", Epoch: 1}}, {Claim: audit.Event{Node: "pid2@h", Epoch: 2}}})
-	if err := templates().ExecuteTemplate(&pages, "app", frame{Picture: remote.Picture{Document: doc}, View: v}); err != nil {
+	v.setMoves(explain.Moves([]audit.Event{
+		{Type: audit.Claimed, App: "worker", Node: "pid1@h", Epoch: 1},
+		{Type: audit.AppStarting, App: "worker", Node: "pid1@h", Epoch: 1},
+		{Type: audit.Claimed, App: "worker", Node: "pid2@h", Epoch: 2},
+	}, "worker"))
+	if err := templates().ExecuteTemplate(&pages, "app", newFrame(visitAs(access.Viewer, "/"), remote.Picture{Document: doc}, v)); err != nil {
 		t.Fatal(err)
 	}
 	for _, want := range []string{

@@ -79,13 +79,22 @@ func TestBannerNamesEachTroubleOnce(t *testing.T) {
 	}
 }
 
-func TestTimelineHasFailedStarts(t *testing.T) {
+func TestTimelineSaysHowEachEpochHasGone(t *testing.T) {
 	event := func(what audit.EventType, epoch policy.Epoch) audit.Event {
 		return audit.Event{Type: what, App: "web", Node: "b@h", Epoch: epoch}
 	}
 	events := []audit.Event{event(audit.Claimed, 1), event(audit.AppStartFailed, 1), event(audit.Claimed, 2), event(audit.AppStarted, 2), event(audit.AppExited, 2)}
-	moves := Moves(events, "web")
-	if len(moves) != 2 || !moves[0].Failed() || moves[1].Failed() {
-		t.Errorf("the moves are %+v", moves)
+	events = append(events, event(audit.Claimed, 3), event(audit.AppStarted, 3), event(audit.AppExited, 3), event(audit.AppStarted, 3))
+	events = append(events, event(audit.Claimed, 4), event(audit.Claimed, 5), event(audit.AppStarted, 5), audit.Event{Type: audit.NodeDown, Node: "b@h"})
+	events = append(events, audit.Event{Type: audit.Claimed, App: "web", Node: "c@h", From: "b@h", Epoch: 6})
+	var endings []Ending
+	for _, m := range Moves(events, "web") {
+		endings = append(endings, m.Ending(&status.App{Epoch: 6}))
+		if slices.ContainsFunc(m.Steps, func(s Step) bool { return isFailure(s.Event) }) || m.LastExit != nil && m.LastExit.Epoch != m.Claim.Epoch {
+			t.Errorf("a failure stands under another epoch: %+v", m)
+		}
+	}
+	if want := []Ending{EndsFailed, EndsFailed, EndsRestarted, EndsUnknown, EndsLost, EndsWell}; !slices.Equal(endings, want) {
+		t.Errorf("the epochs end %q, want %q", endings, want)
 	}
 }

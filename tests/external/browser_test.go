@@ -29,10 +29,10 @@ type browser struct {
 // failureShots keeps a screenshot of each failed test.
 const failureShots = "../../bin/screenshots"
 
-func newBrowser(t *testing.T) *browser {
+func newBrowser(t *testing.T, flags ...string) *browser {
 	t.Helper()
 	var console strings.Builder
-	driver := exec.Command(rig.Tool(t, "browser"), "-patience", wait.Patience.String())
+	driver := exec.Command(rig.Tool(t, "browser"), append(flags, "-patience", wait.Patience.String())...)
 	driver.Stderr = &console
 	in, errIn := driver.StdinPipe()
 	out, errOut := driver.StdoutPipe()
@@ -103,16 +103,26 @@ func (b *browser) sees(selector, pattern string) {
 	})
 }
 
+// pathTo finds the link or button with this text inside an element.
+func pathTo(id, text string) string {
+	return fmt.Sprintf(`//*[@id=%q]//*[self::a or self::button][normalize-space()=%q]`, id, text)
+}
+
+// press is like click, but needs no mouse. It can't miss while live updates move the element.
+func (b *browser) press(id, text string) {
+	b.t.Helper()
+	b.leaves("eval", fmt.Sprintf(`document.evaluate(%q, document).iterateNext().click(), true`, pathTo(id, text)))
+}
+
 // click clicks the link or button with this text inside an element, and waits for the next page.
 func (b *browser) click(id, text string) {
 	b.t.Helper()
-	path := fmt.Sprintf(`//*[@id=%q]//*[self::a or self::button][normalize-space()=%q]`, id, text)
 	const middle = `(e => {
 		e.scrollIntoView({block: "center"});
-		const box = e.getBoundingClientRect();
+		const box = e.getClientRects()[0]; // a link may have several lines
 		return [box.x + box.width / 2, box.y + box.height / 2];
 	})(document.evaluate(%q, document).iterateNext())`
-	at := eval[[]float64](b, fmt.Sprintf(middle, path)) // in one step, because a live update may replace the element
+	at := eval[[]float64](b, fmt.Sprintf(middle, pathTo(id, text))) // in one step, because a live update may replace the element
 	b.leaves("click", fmt.Sprint(at[0]), fmt.Sprint(at[1]))
 }
 

@@ -47,7 +47,7 @@ func TestPageFollowsAFailover(t *testing.T) {
 	b.sees("#a-web", "node1@lxw down .* no failover: the quorum would be lost")
 	b.do("type", "uler")
 	b.leaves("type", "\n")
-	b.sees("tbody tr[id]", "^scheduler program /bin/sh running [^:]*:[^:]*:[^:]* no failover[^:]*:[^:]*$")
+	b.sees("tbody tr[id]", "^scheduler ?logs program /bin/sh running [^:]*:[^:]*:[^:]* no failover[^:]*:[^:]*$")
 
 	s.start("node1")
 	s.awaitAllWell()
@@ -55,7 +55,7 @@ func TestPageFollowsAFailover(t *testing.T) {
 	s.run("restart", "billing")
 	b.open(siteOf(link))
 	b.sees("#strip", "billing should run, but does not")
-	b.sees("tbody tr[id]", "^billing program /bin/sh (failed|backoff).* with status 3")
+	b.sees("tbody tr[id]", "^billing ?logs program /bin/sh (failed|backoff).* with status 3")
 	b.isAccessible()
 	b.click("a-billing", "billing")
 	b.sees("#why", "last lines: can't open the database")
@@ -121,7 +121,7 @@ func TestPageCarriesOutActions(t *testing.T) {
 	b.sees("#confirm", `Move web to node3@lxw\? .*web stops on node1@lxw`)
 	b.isAccessible()
 	b.click("confirm", "Move web to node3@lxw")
-	b.sees("main", `Done after \d+ ms.*takeover, by alice \(operator\)`)
+	b.sees("main", `Done. web taken over by node3@lxw .*takeover, by alice \(operator\)`)
 	b.sees("#a-web b", "node3@lxw")
 	b.isAccessible()
 	b.open(site)
@@ -147,7 +147,7 @@ func TestPageCarriesOutActions(t *testing.T) {
 		b.tabTo(step[0])
 		b.tabTo(step[0] + " scheduler")
 		b.sees("#result", "Done")
-		b.sees("#a-scheduler", "^scheduler program /bin/sh "+step[1])
+		b.sees("#a-scheduler", "^scheduler ?logs program /bin/sh "+step[1])
 		b.tabTo("scheduler")
 	}
 

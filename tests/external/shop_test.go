@@ -22,14 +22,15 @@ import (
 // Each node serves HTTP.
 type shop struct {
 	*voters
-	http map[string]string
-	apps []string // the nodes start these at their boot
+	http  map[string]string
+	apps  []string // the nodes start these at their boot
+	flags []string // for each node
 }
 
 var shopNodes = []string{"node1", "node2", "node3"}
 
-// shopApp prints a line every second. It also prints the file "say", and crashes while the file "crash-APP" exists.
-const shopApp = `[ -e "$WORLD/crash-$REGENT_APP" ] && { echo "can't open the database" >&2; exit 3; }
+// shopApp prints a line every second. It also prints the file "say", and crashes while the file "crash-APP" or "crash-APP-NODE" exists.
+const shopApp = `[ -e "$WORLD/crash-$REGENT_APP" -o -e "$WORLD/crash-$REGENT_APP-$REGENT_NODE" ] && { echo "can't open the database" >&2; exit 3; }
 echo "listening, with epoch $REGENT_EPOCH"
 n=0
 while sleep 1; do
@@ -76,7 +77,7 @@ func (s *shop) open() *shop {
 
 func (s *shop) start(names ...string) {
 	for _, name := range names {
-		flags := []string{"--http", s.http[name], "--log-level", "info"}
+		flags := append([]string{"--http", s.http[name], "--log-level", "info"}, s.flags...)
 		if s.nodes[name] == nil {
 			flags = append(flags, "--new-cluster")
 		}

@@ -11,6 +11,7 @@ let heard = Date.now(); // the last message from the server
 let taken = asOf.dataset.age ? Date.now() - asOf.dataset.age : 0; // the time of the picture, by this browser's clock
 let problem = ""; // why the page gets no updates
 let pending; // HTML that waits until the person has finished a drag or a selection
+let latest; // the last HTML from the server
 let touched = 0; // when the person last began a drag or changed the selection
 let dragged; // the row whose app is being dragged
 
@@ -18,7 +19,11 @@ function connect() {
 	source?.close();
 	heard = Date.now();
 	source = new EventSource(location.pathname + location.search);
-	source.addEventListener("page", (e) => { pending = e.data; morph(); });
+	source.addEventListener("page", (e) => {
+		latest = e.data;
+		pending = latest;
+		morph();
+	});
 	source.addEventListener("age", (e) => {
 		const [, age, text] = e.data.match(/^(\d+) (.*)/);
 		heard = Date.now();
@@ -40,13 +45,31 @@ function connect() {
 	};
 }
 
+// The log's box is upside down, so scrollTop is 0 at its end, and negative above that.
+function isLogBeingRead() {
+	const log = document.getElementById("log");
+	if (!log) return false;
+	const selection = getSelection();
+	return log.scrollTop < -2 || !selection.isCollapsed && log.contains(selection.anchorNode);
+}
+
+// holdLog notes whether the log must stand still, and catches up afterwards.
+function holdLog() {
+	const wasHeld = document.body.classList.contains("log-held");
+	const isHeld = document.body.classList.toggle("log-held", isLogBeingRead());
+	if (wasHeld && !isHeld) {
+		pending = latest;
+		morph();
+	}
+}
+
 function morph() {
 	const busy = dragged || !getSelection().isCollapsed;
 	if (pending === undefined || busy && Date.now() - touched < patience) return;
 	Idiomorph.morph(live, pending, {
 		morphStyle: "innerHTML",
 		callbacks: {
-			beforeNodeMorphed: (node) => !node.hasAttribute?.("data-keep"),
+			beforeNodeMorphed: (node) => !node.hasAttribute?.("data-keep") && !(node.id === "log" && isLogBeingRead()),
 			beforeAttributeUpdated: (name) => name !== "open" && name !== "draggable",
 		},
 	});
@@ -67,7 +90,8 @@ function setText(id, text) {
 
 function showAge() {
 	setText("age", taken ? `, ${ago(Date.now() - taken)} ago` : "");
-	setText("offline", problem && `Not live: this picture may be wrong now. ${problem}`);
+	setText("offline-title", problem && "Not live");
+	setText("offline-cause", problem && ` The state of the cluster is unknown, and this picture may be wrong now. ${problem}`);
 	document.body.classList.toggle("offline", problem !== "");
 	if (problem) document.title = "Not live · regent";
 	else document.title = document.getElementById("strip").dataset.title;
@@ -84,11 +108,13 @@ function tick() {
 	const silent = Date.now() - heard > silenceMax;
 	if (silent) problem ||= "The page is connecting again.";
 	if (!source || silent) connect();
+	holdLog();
 	morph();
 	showAge();
 }
 
 document.addEventListener("selectionchange", () => { touched = Date.now(); });
+document.addEventListener("scroll", holdLog, true);
 document.addEventListener("visibilitychange", tick);
 setInterval(tick, 1000);
 
@@ -148,6 +174,10 @@ document.addEventListener("keydown", (e) => {
 		filter.focus();
 	}
 });
+
+// A refused confirmation is the answer to a POST, which the browser can't load again. The history gets its preview instead.
+const preview = document.getElementById("confirm");
+if (preview && !location.search) history.replaceState(null, "", preview.dataset.link);
 
 markDraggable();
 tick();

@@ -21,12 +21,18 @@ import (
 	"github.com/chromedp/chromedp/kb"
 )
 
-var patience = flag.Duration("patience", time.Minute, "the time limit of one step")
+var (
+	patience = flag.Duration("patience", time.Minute, "the time limit of one step")
+	trust    = flag.String("trust", "", "accept certificates with this key: the SHA-256 of its SubjectPublicKeyInfo, in Base64")
+)
 
 func main() {
 	flag.Parse()
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.WindowSize(1280, 900), chromedp.DisableGPU,
 		chromedp.Flag("disable-component-update", true), chromedp.Flag("disable-quic", true))
+	if *trust != "" {
+		options = append(options, chromedp.Flag("ignore-certificate-errors-spki-list", *trust))
+	}
 	if os.Geteuid() == 0 {
 		options = append(options, chromedp.NoSandbox)
 	}

@@ -100,6 +100,12 @@ func (v *confirmView) update(_ context.Context, p remote.Picture, _ bool) bool {
 	return false
 }
 
+// leadToMove answers a moveLink with the preview of that move.
+func leadToMove(w http.ResponseWriter, v *visit) {
+	link := doLink(service.VerbTakeover, v.request.PathValue("app"), v.request.PathValue("node"))
+	http.Redirect(w, v.request, link, http.StatusSeeOther)
+}
+
 // act answers the confirmation.
 func (p *Page) act(w http.ResponseWriter, v *visit) {
 	c, client := readAction(v), v.client(v.request)

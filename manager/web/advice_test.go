@@ -63,6 +63,18 @@ func TestAnAdvisedCommandLeadsToItsPreview(t *testing.T) {
 	}
 }
 
+func TestANodeInARowLeadsToThePreviewOfTheMove(t *testing.T) {
+	s := newSite(t, crowd(1, 2, ""), Exposure{})
+	_, c := s.logIn(s.url)
+	const link = "/move/app0/n1@h"
+	if page := s.ask("GET", s.url, "Cookie", header(c)).Body.String(); !strings.Contains(page, `href="`+link+`"`) {
+		t.Errorf("the row has no link to the move:\n%s", page)
+	}
+	if got := s.ask("GET", s.url+link, "Cookie", header(c)).Header().Get("Location"); got != "/do?do=takeover&app=app0&node=n1@h" {
+		t.Errorf("the link leads to %q", got)
+	}
+}
+
 func TestOnlyAnAdminMayForget(t *testing.T) {
 	for role, denied := range map[access.Role]bool{access.Operator: true, access.Admin: false} {
 		if got := readAction(visitAs(role, "/do?do=forget&node=n1@h")).denied; strings.Contains(got, "needs the role admin") != denied {

@@ -12,6 +12,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/explain"
+	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -32,6 +33,7 @@ var templateFuncs = template.FuncMap{
 	"appLink":   appLink,
 	"eventLink": eventLink,
 	"doLink":    doLink,
+	"moveLink":  moveLink,
 }
 
 // plain makes one line of a text that may come from any program.
@@ -86,3 +88,8 @@ func doLink(verb string, app, node any) string {
 }
 
 func appLink(app policy.App) string { return "/apps/" + url.PathEscape(string(app)) }
+
+// moveLink is a short form of doLink. The table of the apps has hundreds of these links.
+func moveLink(app policy.App, n node.Name) string {
+	return "/move/" + url.PathEscape(string(app)) + "/" + url.PathEscape(string(n))
+}

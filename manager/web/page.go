@@ -50,6 +50,7 @@ func NewPage(l *Listener, loginHelp string) *Page {
 	show("/events", newEventsView)
 	show("/do", newConfirmView)
 	show("/actions/{id}", p.newProgressView)
+	mux.Handle("GET /move/{app}/{node}", p.withLogin(leadToMove))
 	mux.Handle("POST /do", p.withLogin(p.act))
 	mux.HandleFunc("GET /login", p.login)
 	mux.HandleFunc("POST /logout", p.logout)

@@ -72,7 +72,8 @@ func TestPageTellsTheOutcome(t *testing.T) {
 
 	// The app exits at once on the node that it is moved to, and later on all nodes.
 	s.Write("crash-billing-node3@lxw", "")
-	b.open(site + "/do?do=takeover&app=billing&node=node3@lxw")
+	b.open(site)
+	b.press("a-billing", "node3@lxw")
 	b.press("confirm", "Move billing to node3@lxw")
 	b.sees("#result.alarm", "That has failed.*node3@lxw.*with status 3")
 	b.isAccessible()

@@ -120,18 +120,18 @@ setInterval(tick, 1000);
 
 // Dragging leads to the same preview as a click on the target.
 
-const moveLinks = (row) => [...row.querySelectorAll("ol a[href^='/do']")];
+const moveLinks = (row) => [...row.querySelectorAll("ol a[href^='/move']")];
 
 function markDraggable() {
 	for (const row of live.querySelectorAll("table.apps tr[id]")) {
 		const owner = row.querySelector("ol b");
-		if (owner) owner.draggable = row.querySelector("ol a[href^='/do']") !== null;
+		if (owner) owner.draggable = row.querySelector("ol a[href^='/move']") !== null;
 	}
 }
 
 // targetOf returns the node under the pointer: one in the dragged app's row, or one in the list at the top.
 function targetOf(e) {
-	const chip = e.target.closest?.("#nodes a, ol a[href^='/do'], ol span");
+	const chip = e.target.closest?.("#nodes a, ol a[href^='/move'], ol span");
 	if (!dragged || !chip || !chip.dataset.node && !dragged.contains(chip)) return undefined;
 	return chip.dataset.node ?? chip.firstChild.textContent.trim();
 }

@@ -46,7 +46,7 @@ func (m *Machine) expireFailure(a *app) {
 		f.EndWait()
 		return
 	}
-	if f.MayExpire() && m.passed(f.Well(m.now, crashes.HealthyMin)) {
+	if f.MayExpire() && m.passed(f.Well(m.now, crashes.HealthyMin)) && !m.ownerWouldLeave(a) {
 		f.Expire()
 		m.markChanged()
 	}
@@ -54,6 +54,17 @@ func (m *Machine) expireFailure(a *app) {
 		f.RanWell(m.now)
 		m.markChanged()
 	}
+}
+
+// ownerWouldLeave reports whether the owner fails its check "eligible", and so gives the app up as soon as another node seems able.
+// If that node is still broken, the app comes back. An expiry would then interrupt it each minute.
+func (m *facts) ownerWouldLeave(a *app) bool {
+	owner := m.liveOwner(a)
+	if a.Spec == nil || owner == "" {
+		return false
+	}
+	failsCheck := func(b *app) bool { return m.reportOf(b, owner).Ineligible != "" }
+	return slices.ContainsFunc(m.groupOrSelf(a), failsCheck)
 }
 
 // latelyMin is how long an app must run well until its next failure counts as a new one.

@@ -183,6 +183,9 @@ func TestEligibleCausesNoOutage(t *testing.T) {
 			c.node("n2").failStart, c.node("n3").failStart = 1000, 1000
 			c.failsOn(5*time.Minute, "n1")
 			c.wantStarts("n1", "n1")
+			c.failsOn(runsWellFor)
+			c.wantStarts("", "n1")
+			c.wantNoTrouble()
 		},
 		"the others fail the check while the app stops": func(c *checked) {
 			c.node("n1").slowStop = 5 * time.Second

@@ -20,6 +20,9 @@ var expiryTeeth = []tooth{
 	{name: "expiry: a node of 0.6.0 chooses another successor", pkg: "tests/machinetest", by: "TestAllNodesChooseTheSuccessorLikeANodeOf060", edits: []edit{
 		{inMachine + "expiry.go", "m.hasOldNode(a) || ", ""},
 	}},
+	{name: "expiry: an ineligible owner leaves each minute", pkg: "tests/machinetest", by: "TestEligibleCausesNoOutage", edits: []edit{
+		{inMachine + "expiry.go", " && !m.ownerWouldLeave(a)", ""},
+	}},
 	{name: "expiry: a stopped member keeps the marks of its group", pkg: "tests/machinetest", by: "TestTheMarksOfAGroupEndWhenItsBrokenMemberIsStopped", edits: []edit{
 		{inMachine + "expiry.go", " && !m.isHalted(b)", ""},
 	}},

@@ -9,6 +9,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine/internal/fitness"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/policy/trouble/fault"
 )
 
@@ -164,8 +165,39 @@ func (m *facts) othersRunOn(a *app) bool {
 // hasUntriedNode reports whether the group could move to a node on which it has not failed.
 func (m *facts) hasUntriedNode(a *app) bool {
 	head := m.head(a)
-	isUntried := func(n node.Name) bool { return n != m.cfg.Self && m.isAble(head, n) && !m.wasTriedOn(head, n) }
-	return m.pauseOf(head) == nil && slices.ContainsFunc(head.Spec.Nodes(), isUntried)
+	return m.hasUntriedAmong(head, head.Spec.Nodes())
+}
+
+// hasUntriedAmong is hasUntriedNode for some nodes, if the given obstacles were ignored.
+func (m *facts) hasUntriedAmong(head *app, nodes []node.Name, ignore ...status.Standing) bool {
+	isUntried := func(n node.Name) bool {
+		return n != m.cfg.Self && m.isAble(head, n, ignore...) && !m.wasTriedOn(head, n)
+	}
+	return m.pauseOf(head) == nil && slices.ContainsFunc(nodes, isUntried)
+}
+
+// standbysWithData returns the other nodes of a group's list that don't lack its data now. It is empty unless the app is the head.
+func (m *facts) standbysWithData(a *app) (nodes []node.Name) {
+	if m.group(a) == nil || m.head(a) != a {
+		return nil
+	}
+	for _, n := range a.Spec.Nodes() {
+		if n != m.cfg.Self && m.reportOf(a, n).Unable != status.StandingNoData {
+			nodes = append(nodes, n)
+		}
+	}
+	return nodes
+}
+
+// passesGroupOn reports whether the app has never run under its claim, and the group can still try another node. From the
+// start until it is undone, the other nodes seem to lack the data. So what they had before the claim counts.
+func (m *facts) passesGroupOn(a *app, e runEnd) bool {
+	head := m.head(a)
+	if !e.couldNotStart() || a.claim.progress == startCompleted || head.claim == nil {
+		return false
+	}
+	hasStayed := a.pause != 0 || a.wasIdle // the rest of the group has worked here without it, so nothing can be undone
+	return !hasStayed && m.hasUntriedAmong(head, head.claim.standbys, status.StandingIncomplete, status.StandingNoData)
 }
 
 // staysAfterFailure reports whether the group stays on this node although the app has failed here for good.
@@ -176,6 +208,9 @@ func (m *facts) staysAfterFailure(a *app, e runEnd) bool {
 	if e.wrongData {
 		// If it was right until the app was out, somebody has changed it here on purpose. Otherwise a disk may have failed.
 		return a.claim.hadData && (a.wasIdle || !m.hasUntriedNode(a))
+	}
+	if !m.haltsAfter(a, e) && m.passesGroupOn(a, e) {
+		return false
 	}
 	return m.haltsAfter(a, e) || !m.hasUntriedNode(a)
 }

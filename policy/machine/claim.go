@@ -20,8 +20,9 @@ type claim struct {
 	pinned        bool   // a command placed the app here
 	spec          string // version of the specification that placed the app here
 	trial         trial
-	countsAsStart bool // the owner is dead, but the claim is a normal start, not a failover
-	losesData     bool // see acceptsLoss
+	countsAsStart bool        // the owner is dead, but the claim is a normal start, not a failover
+	losesData     bool        // see acceptsLoss
+	standbys      []node.Name // see standbysWithData
 
 	state      claimState
 	progress   startProgress
@@ -133,6 +134,7 @@ func (m *Machine) sendClaim(a *app) {
 	}
 	c.startType, c.from = m.startType(a)
 	c.losesData = a.acceptsLoss()
+	c.standbys = m.standbysWithData(a)
 	m.noteGivenUp(a)
 	if a.waited.rev == a.rev {
 		c.waitedFor = a.waited.dependency

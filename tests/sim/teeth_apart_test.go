@@ -21,6 +21,9 @@ var apartTeeth = []tooth{
 	{name: "apart: the group keeps moving after a crash loop", by: "N4", apart: true, edits: []edit{
 		{inMachine + "apart.go", "m.haltsAfter(a, e) || !m.hasUntriedNode(a)", "m.haltsAfter(a, e)"},
 	}},
+	{name: "apart: a group stays where a member has never started", pkg: "cmd/regent", by: "TestABrokenStandbyOutdatesNoCopy", edits: []edit{
+		{inMachine + "apart.go", "!m.haltsAfter(a, e) && m.passesGroupOn(a, e)", "false"},
+	}},
 	{name: "apart: a member stays idle after its start", by: "I5/I6: \\w+: N3|N5", apart: true, edits: []edit{
 		{inMachine + "apart.go", `case why == "" && a.run.idle:`, "case false:"},
 	}},

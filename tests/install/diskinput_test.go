@@ -197,7 +197,7 @@ apps:
 	c.a.awaits(t, "sudo journalctl -u regent", "write the proof of death")
 	c.a.asRoot(t, unpin+"sync -f /srv/data || true; sync /dev/disk/by-id/shared")
 	equal(t, "the sectors that a has written", a.written(), written)
-	c.b.run(t, "sudo regent stop web")
+	c.b.run(t, "sudo regent stop web --group")
 	c.a.asRoot(t, restart)
 	c.a.awaits(t, "sudo regent status --check", "all is well")
 

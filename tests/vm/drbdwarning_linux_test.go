@@ -107,7 +107,7 @@ mkfs.ext4 -q -E nodiscard /dev/db/rows; vgchange -an db`)
 	a.run(breakDisks)
 	l.awaitCheck(false, `/dev/drbd0 has a peer without a disk`)
 	b.awaitRows()
-	l.regent("stop", "db")
+	l.regent("stop", "db", "--group")
 	b.run(`drbdadm primary db; vgchange -ay db; mount /dev/db/rows /srv/db
 mkfs.ext4 -q /dev/disk/by-id/shared; mount /dev/disk/by-id/shared /mnt; cp -a /srv/db/. /mnt; umount /mnt
 umount /srv/db; vgchange -an db`)

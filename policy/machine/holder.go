@@ -129,10 +129,13 @@ func (m *facts) awaitedHolding(a *app, n node.Name) holding {
 	return holding{}
 }
 
-// awaitsHolder is the rule for claims. An owner has passed it.
+// awaitsHolder is the rule for claims. An owner has passed it, except for the followers that it has yet to claim.
 func (m *facts) awaitsHolder(a *app, n node.Name) bool {
 	owns := a.rec != nil && a.rec.Owner.Node == n && m.live(a.rec.Owner)
-	return !owns && m.awaitedHolding(a, n).app != nil
+	if owns {
+		return n == m.cfg.Self && m.lacksStateOfFollower(a)
+	}
+	return m.awaitedHolding(a, n).app != nil
 }
 
 // givesUp reports whether node n may start the app without what the holder has.

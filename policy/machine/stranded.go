@@ -61,6 +61,15 @@ func (a *app) strandedFrom(n node.Name) node.Name {
 	return a.rec.Stranded.Node
 }
 
+// lacksStateOfFollower reports whether stranded state forbids the owner of a head to claim a follower. The head's claim
+// has compared only the head's record, so this node may have read the follower's news after it. It then releases the group.
+func (m *facts) lacksStateOfFollower(head *app) bool {
+	return slices.ContainsFunc(m.later(head), func(b *app) bool {
+		h := holding{app: b, holder: b.strandedFrom(m.cfg.Self), isStranded: true}
+		return h.holder != "" && !m.owns(b) && !m.givesUp(h, m.cfg.Self)
+	})
+}
+
 // acceptsState reports whether "regent accept" waits until the record names this node.
 func (m *Machine) acceptsState(a *app) bool {
 	if a.strandedFrom(m.cfg.Self) == "" || m.live(a.rec.Owner) {

@@ -75,6 +75,31 @@ func TestAnOperatorMayGiveStrandedStateUp(t *testing.T) {
 	})
 }
 
+func TestAGroupGoesBackIfAFollowersStateIsReadLate(t *testing.T) {
+	g := bootGroup(t, nil)
+	g.wantSteps(groupOnN1)
+	g.node("n2").deaf = true
+	g.node("n1").findsState("/srv/shop")
+	g.node("n2").deaf = false
+	g.node("n1").kill()
+	g.run(time.Minute)
+	g.wantTraced("claimed vip at n2")
+	g.wantSteps("")
+	g.node("n1").boot()
+	g.wantSteps(groupOnN1)
+}
+
+func TestAnOperatorMayGiveAFollowersStateUp(t *testing.T) {
+	for _, losing := range []machine.Command{takeOver, drain("n1")} {
+		g := bootGroup(t, nil)
+		g.wantSteps(groupOnN1)
+		g.node("n1").findsState("/srv/shop")
+		losing.LoseData = true
+		g.node("n2").call(losing)
+		g.wantSteps(groupToN2)
+	}
+}
+
 func TestCopiesDoNotCarryStrandedState(t *testing.T) {
 	c := heldByN1(t)
 	for i, r := range []appdata.Report{ownData, incompleteCopy, incompleteCopy} {

@@ -15,3 +15,13 @@ func TestNoAppMovesAwayFromStrandedState(t *testing.T) {
 		}
 	}
 }
+
+func TestNoGroupMovesAwayFromTheStateOfAFollower(t *testing.T) {
+	holds(t, &stranded.Model{Follows: true})
+	if v := model.Explore(&stranded.Model{Follows: true, Flaw: stranded.FollowsHead}); v.Broken == "" {
+		t.Errorf("%s: expected the app to move: %v", stranded.FollowsHead, v)
+	}
+	if v := model.Explore(&stranded.Model{Follows: true, Flaw: stranded.KeepsHead}); v.Stuck == 0 {
+		t.Errorf("%s: expected the group to be stuck: %v", stranded.KeepsHead, v)
+	}
+}

@@ -11,6 +11,12 @@ var strandedTeeth = []tooth{
 	{name: "stranded: only a release tells of it", by: "T3", stranded: true, edits: []edit{
 		{inMachine + "app.go", "case a.hasNewsOfState() &&", "case false &&"},
 	}},
+	{name: "stranded: the owner of a head claims any follower", pkg: "tests/machinetest", by: "TestAGroupGoesBackIfAFollowersStateIsReadLate", edits: []edit{
+		{inMachine + "holder.go", "n == m.cfg.Self && m.lacksStateOfFollower(a)", "false"},
+	}},
+	{name: "stranded: a follower ignores an accepted loss", pkg: "tests/machinetest", by: "TestAnOperatorMayGiveAFollowersStateUp", edits: []edit{
+		{inMachine + "stranded.go", " && !m.givesUp(h, m.cfg.Self)", ""},
+	}},
 	{name: "stranded: a copy of other data counts", pkg: "tests/machinetest", by: "TestCopiesDoNotCarryStrandedState", edits: []edit{
 		{fileCopies, "if h.isStranded || owner == n", "if owner == n"},
 	}},

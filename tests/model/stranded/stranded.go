@@ -2,6 +2,8 @@
 //
 // Node n1 owns the app, looks at it now and then, and once more after its end. It may be lost at any moment. Node n2 wants
 // the app. Its copy of the record may be old. Both nodes change the record by compare-and-set.
+//
+// If the app follows the head of a group, n2 first claims that head. This claim does not compare the app's record.
 package stranded
 
 import "github.com/regent/regent/tests/model"
@@ -15,10 +17,15 @@ const (
 	ReleasesSilent Flaw = "the release lacks what the owner has found"
 	GivesUpLost    Flaw = "a standby starts the app when the holder is lost"
 	WritesBlindly  Flaw = "a standby claims the app by an old record"
+	FollowsHead    Flaw = "the owner of a head claims a follower whatever its record says"
+	KeepsHead      Flaw = "a node keeps a head whose follower it may not claim"
 )
 
 // Model is the protocol, with at most one flaw.
-type Model struct{ Flaw Flaw }
+type Model struct {
+	Flaw    Flaw
+	Follows bool // the app is a follower in a group
+}
 
 type record struct{ released, stranded bool }
 
@@ -30,8 +37,9 @@ type State struct {
 	ended, lookedLast bool
 	lost              bool
 
-	known  record // n2's copy of the record
-	starts bool   // n2 has claimed the app
+	known    record // n2's copy of the record
+	ownsHead bool   // n2 has claimed the head of the group
+	starts   bool   // n2 has claimed the app
 }
 
 // First implements model.System.
@@ -50,7 +58,16 @@ func (m *Model) Next(s *State, steps *model.Steps[State]) {
 	}
 	isFree := s.known.released || s.lost
 	waits := s.known.stranded && !(s.lost && m.Flaw == GivesUpLost)
-	if isFree && !waits && (s.known == s.record || m.Flaw == WritesBlindly) {
+	if s.ownsHead && m.Flaw == FollowsHead {
+		waits = false
+	}
+	switch {
+	case waits && s.ownsHead && m.Flaw != KeepsHead:
+		steps.Add(s, true, "n2 releases the head").ownsHead = false
+	case waits || !isFree:
+	case m.Follows && !s.ownsHead:
+		steps.Add(s, true, "n2 claims the head").ownsHead = true
+	case s.known == s.record || m.Flaw == WritesBlindly:
 		steps.Add(s, true, "n2 claims the app, and starts it").starts = true
 	}
 }
@@ -89,5 +106,5 @@ func (*Model) Broken(s *State) string {
 
 // Settled implements model.System.
 func (*Model) Settled(s *State) bool {
-	return s.starts || s.record.stranded && (s.lost || s.record.released)
+	return s.starts || s.record.stranded && !s.ownsHead && (s.lost || s.record.released)
 }

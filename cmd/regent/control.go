@@ -31,9 +31,9 @@ func newStart() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "start APP [--on NODE]",
 		Short: "Start an app",
-		Long: `Starts an app in the cluster, and waits until it has run for a second. The first node in the app's
-list runs the app, and the other nodes become standbys. The app stays started when nodes restart,
-until you run "regent stop".
+		Long: `Starts an app in the cluster, and waits until it runs. The first node in the app's list runs the
+app, and the other nodes become standbys. The app stays started when nodes restart, until you
+run "regent stop".
 
 With --on, the command starts the app on one node only, like application:start in Erlang. That
 lasts until the node restarts. If an earlier node in the list is up, the command waits until you
@@ -89,8 +89,7 @@ func newTakeover() *cobra.Command {
 		Short: "Move a running app to another node",
 		Long: `Moves a running app to one of its standbys, like application:takeover in Erlang. Without --to,
 the app moves to the best of the other nodes that can run it. A node that is known to be unfit, or
-that has failed its rehearsal, refuses before the app stops. If the app fails within a second on
-the new node, the exit code is 1.
+that has failed its rehearsal, refuses before the app stops.
 
 An app with the key copy_every takes its latest data along. Without that key, or if the copy fails,
 a node with an incomplete copy of the data refuses, unless you add --lose-data.

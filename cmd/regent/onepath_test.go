@@ -92,20 +92,6 @@ func TestScreensAndTheCommandLineHaveTheSameRefusals(t *testing.T) {
 	})
 }
 
-func TestAStartOrMoveFailsIfTheAppDoesNotLast(t *testing.T) {
-	onStage(t, webOnThree, func(s *stage) {
-		s.faults.Store("web on n3@h", crashesSoon)
-		s.does("takeover web --to n3@h", exitFailed, "web has failed on n3@h", "the port is taken")
-		s.does("stop web", 0)
-		s.faults.Store("web on n1@h", crashesSoon)
-		s.does("start web", exitFailed, "web has failed on n1@h", "the port is taken")
-		s.does("stop web", 0)
-		s.faults.Clear()
-		s.does("start web", 0, "web runs on n1@h") // the old exits don't count
-		s.does("takeover web --to n2@h", 0, "web taken over by n2@h")
-	})
-}
-
 func TestOnlyPackageRemoteBuildsOrders(t *testing.T) {
 	orders := strings.Fields("VerbStart VerbStop VerbRestart VerbTakeover VerbPermit VerbReset VerbDrain VerbUndrain VerbPause VerbResume")
 	for _, dir := range []string{".", "internal/top", "../../manager/web"} {

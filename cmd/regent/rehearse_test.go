@@ -32,7 +32,6 @@ const (
 	failsToStart fault = iota + 1
 	crashes
 	finishes
-	crashesSoon
 )
 
 // actor is an idle app with the faults of a stage.
@@ -52,14 +51,10 @@ func (a actor) Start(ctx context.Context, s manager.Start) error {
 
 func (a actor) Run(ctx context.Context) error {
 	f, _ := a.faults.Load(a.key)
-	if f != crashes && f != finishes && f != crashesSoon {
+	if f != crashes && f != finishes {
 		return a.Application.Run(ctx)
 	}
-	lasts := 2500 * time.Millisecond
-	if f == crashesSoon {
-		lasts = 300 * time.Millisecond
-	}
-	ctx, cancel := context.WithTimeout(ctx, lasts)
+	ctx, cancel := context.WithTimeout(ctx, 2500*time.Millisecond)
 	defer cancel()
 	if err := a.Application.Run(ctx); f == finishes {
 		return err

@@ -17,11 +17,7 @@ import (
 // ApplyStart starts an app of the plan.
 func (c *Command) ApplyStart(ctx context.Context, doc *status.Document, s rollout.Start) (Outcome, error) {
 	o := &Order{Action: explain.Action{Verb: service.VerbStart, App: s.Group[0], KeepStops: s.KeepStops, Type: s.Type}, Before: doc, c: c}
-	err := start{}.do(ctx, o)
-	if err == nil { // without awaitProof, which would cost each app a second
-		o.sayStarted(c.statusAfter(ctx, doc))
-	}
-	return o.outcome, err
+	return o.Do(ctx, nil)
 }
 
 // ApplyStop stops an app of the plan.

@@ -1,42 +1,15 @@
 package remote
 
 import (
-	"context"
 	"fmt"
-	"slices"
-	"time"
 
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/explain"
-	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
 
 // What has become of an order? A node answers as soon as an instance or a run has begun, and either may fail after that.
-
-// provenAfter is how long an app must last after a start or a move. The nodes ask the same of a restart.
-const provenAfter = time.Second
-
-// awaitProof watches the new instances of an order's app, as node n sees them. It returns the last status, which may be nil.
-func (o *Order) awaitProof(ctx context.Context, n node.Name) (after *status.Document, err error) {
-	defer o.c.waits(ctx, Wait{Expected: true})()
-	AwaitWithin(ctx, provenAfter, func() bool {
-		after, _ = o.c.FirstStatus(ctx, []node.Name{n}, ReachMax) // without a status, the node's answer to the order stands
-		err = o.setback(after)
-		return err != nil || !o.hasNewInstance(after)
-	})
-	return after, err
-}
-
-// hasNewInstance reports whether an instance has begun since the order, or is about to. The status may be nil.
-func (o *Order) hasNewInstance(after *status.Document) bool {
-	return slices.ContainsFunc(o.members(after), func(a *status.App) bool {
-		was := o.Before.FindApp(a.Name)
-		ranBefore := was.State == status.AppRunning && was.Epoch == a.Epoch && was.Since == a.Since && slices.Equal(was.Hosts(), a.Hosts())
-		return !ranBefore || a.Restarts > 0
-	})
-}
 
 // members returns the apps that the order may have started, as a later status has them. A job's instances are runs, so it is left out.
 func (o *Order) members(after *status.Document) (members []*status.App) {

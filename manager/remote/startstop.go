@@ -21,21 +21,12 @@ func (start) request(a explain.Action) service.Request {
 }
 
 func (start) do(ctx context.Context, o *Order) error {
-	return o.c.askAny(ctx, o.Before, o.request())
-}
-
-func (start) await(ctx context.Context, o *Order) error {
-	after, err := o.awaitProof(ctx, explain.NodeForOrders(o.Before))
-	if err != nil {
+	if err := o.c.askAny(ctx, o.Before, o.request()); err != nil {
 		return err
 	}
-	o.sayStarted(after)
-	return nil
-}
-
-// sayStarted says where the app and its group run. The status may be nil.
-func (o *Order) sayStarted(after *status.Document) {
+	after := o.c.statusAfter(ctx, o.Before)
 	o.say("%s%s", startedText(o.App, after.FindApp(o.App)), runningMembersText(after, o.App))
+	return nil
 }
 
 // runningMembersText returns a line about the rest of an app's group, or "". The status may be nil.

@@ -58,9 +58,6 @@ func (t takeover) do(ctx context.Context, o *Order) error {
 
 func (t takeover) await(ctx context.Context, o *Order) error {
 	to := t.target(o)
-	if _, err := o.awaitProof(ctx, to); err != nil {
-		return err
-	}
 	if err := o.c.awaitClients(ctx, o.Before, o.App, to); err != nil {
 		return err
 	}

@@ -89,7 +89,6 @@ func TestAnnounceIsAWantedState(t *testing.T) {
 	takeover := c.Begin("takeover", "myapp", "--to", "node2@lxw")
 	c.did("start node2")
 	c.checkSays(2, why)
-	takeover.Says("waiting for", "announce") // a crash in the first second would fail the move
 	c.crash()
 	c.did("start node2")
 	c.checkSays(2, why)

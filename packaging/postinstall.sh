@@ -9,9 +9,9 @@ if [ "$1" = configure ] && [ -z "$2" ] && [ ! -e "$config" ] && [ ! -L "$config"
 fi
 [ -d /run/systemd/system ] || exit 0
 systemctl daemon-reload
-# The notifier loses nothing in a restart, and an old one would repeat what the new ones send.
-systemctl try-restart regent-notify || true
 if systemctl is-active --quiet regent; then
+	# The notifier loses nothing in a restart, and an old one would repeat what the new ones send. It finds the cluster through the node.
+	systemctl try-restart regent-notify || true
 	echo "The node still runs the old version of regent. On one machine at a time, run: systemctl restart regent"
 elif [ ! -e /etc/regent/cookie ]; then
 	echo "For a new cluster, run: sudo regent init FILE. To join one, run: sudo regent join. See: man regent"

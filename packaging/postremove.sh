@@ -5,3 +5,4 @@ set -e
 for suffix in "" .applied .previous .edited; do
 	rm -f "$DPKG_ROOT/etc/regent/cluster.yaml$suffix"
 done
+rm -rf "$DPKG_ROOT/var/cache/regent-notify"

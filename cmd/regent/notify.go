@@ -88,6 +88,7 @@ func (f *notifyFlags) execute(cmd *cobra.Command, command []string) (err error) 
 		return printf(cmd, "the receiver has taken the test event\n")
 	}
 	f.Name = cmp.Or(f.Name, f.defaultName(command))
+	f.Dir = os.Getenv("CACHE_DIRECTORY") // systemd sets it
 	f.Self, f.Logger = policy.Nonce(uuid.NewString()), newLogger(stderr, journal.TextHandler, nil)
 	ctx, stop := context.WithCancelCause(cmd.Context())
 	defer stop(nil)

@@ -37,7 +37,7 @@ type incidentSender struct {
 }
 
 func newIncidentSender(c *courier) *incidentSender {
-	return &incidentSender{courier: c, watch: incident.Watch{App: c.Filter.App}}
+	return &incidentSender{courier: c, watch: incident.Watch{App: c.Filter.App}, outage: loadOutage(c.outageFile())}
 }
 
 var (
@@ -157,7 +157,7 @@ func (s *incidentSender) look(ctx context.Context) error {
 		}
 	}
 	s.read = read
-	s.outage = nil
+	s.forgetOutage()
 	s.lookedAt = began
 	s.hasNews = false
 	return nil
@@ -179,7 +179,7 @@ func (s *incidentSender) status(ctx context.Context) (*status.Document, error) {
 
 // readFacts adds the new facts to b, and returns the end of the history.
 func (s *incidentSender) readFacts(ctx context.Context, b *incident.Book) (notice.Position, error) {
-	filter := kv.EventFilter{App: s.Filter.App, Types: incident.FactTypes}
+	filter := kv.EventFilter{Types: incident.FactTypes}
 	for read := s.read; ; {
 		part, err := s.client.History().After(ctx, read, filter)
 		if err != nil || part.End == read {
@@ -189,7 +189,9 @@ func (s *incidentSender) readFacts(ctx context.Context, b *incident.Book) (notic
 			b.NoteGap(part.Lost)
 		}
 		for _, e := range part.Events {
-			b.Note(e)
+			if s.watch.Concerns(e) {
+				b.Note(e)
+			}
 		}
 		read = part.End
 	}
@@ -248,10 +250,11 @@ func (s *incidentSender) change(ctx context.Context, apply func(*incident.Book))
 
 func (s *incidentSender) reportOutage(ctx context.Context, doc *status.Document, cause error) {
 	if s.outage == nil {
-		s.outage = incident.NewOutage(time.Now(), s.book)
+		s.outage = incident.NewOutage(time.Now(), s.book, s.watch.IsInCare(s.client.Local))
 		s.Logger.Warn("the cluster does not answer", "err", cause)
 	}
 	if m, ok := s.outage.Message(doc, time.Now()); ok && s.isReady() && s.send(ctx, m, true) == nil {
 		s.outage.Sent(m)
+		s.saveOutage()
 	}
 }

@@ -26,6 +26,7 @@ type Options struct {
 	Name     string // processes with the same name share the work
 	Self     policy.Nonce
 	Host     string
+	Dir      string         // for what must outlast a restart without a quorum; may be empty
 	Filter   kv.EventFilter // for incidents, only its App counts
 	Receiver Receiver
 	Logger   *slog.Logger

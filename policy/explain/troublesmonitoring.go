@@ -31,7 +31,7 @@ func (f *finder) monitoring() {
 }
 
 // watchedBy sorts the voters by whether they have something. On an external NATS, the nodes of the apps count instead.
-// isUsual says that most of them have it.
+// isUsual says that at least half of them have it.
 func (f *finder) watchedBy(presence func(status.Monitoring) status.Presence) (with, without []node.Name, isUsual bool) {
 	all := f.Quorum.Voters
 	if len(all) == 0 {
@@ -46,5 +46,5 @@ func (f *finder) watchedBy(presence func(status.Monitoring) status.Presence) (wi
 			without = append(without, name)
 		}
 	}
-	return with, without, len(with) > len(all)/2
+	return with, without, len(with) > 0 && 2*len(with) >= len(all)
 }

@@ -168,9 +168,9 @@ var Table = []Row{
 	{Kind: Drained, Level: Degraded, Topic: "drain", Alert: NoAlert, Meaning: "a node is drained"},
 	{Kind: FilesWrong, Level: Degraded, Topic: "configuration files", Alert: "RegentOldFile", Meaning: "the files of a node are broken, outdated, or differ where they must not"},
 	{Kind: FilesDiffer, Level: Notice, Topic: "configuration files", Meaning: "a node's files differ from what runs, or from other nodes' files"},
-	{Kind: NoNotifier, Level: Degraded, Topic: "monitoring", Meaning: "`regent notify` runs beside most voters, but not beside this one"},
-	{Kind: FewNotifiers, Level: Notice, Topic: "monitoring", Meaning: "`regent notify` runs, but not beside most voters"},
-	{Kind: NoHTTP, Level: Degraded, Topic: "monitoring", Meaning: "most voters have the flag `--http`, but this one lacks it"},
+	{Kind: NoNotifier, Level: Degraded, Topic: "monitoring", Meaning: "`regent notify` runs beside half of the voters or more, but not beside this one"},
+	{Kind: FewNotifiers, Level: Notice, Topic: "monitoring", Meaning: "`regent notify` runs, but beside less than half of the voters"},
+	{Kind: NoHTTP, Level: Degraded, Topic: "monitoring", Meaning: "half of the voters or more have the flag `--http`, but this one lacks it"},
 
 	{Kind: ReplicaDown, Level: Degraded, Topic: "replicas", Meaning: "a replica of the records has been silent for 20 s"},
 	{Kind: ReplicaBehind, Level: Degraded, Topic: "replicas", Meaning: "a replica of the records has lagged for 20 s"},

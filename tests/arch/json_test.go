@@ -91,6 +91,7 @@ var messages = map[string]string{
 
 	"start of an instance": "manager/internal/app/run Start",
 	"event":                "policy/audit Event",
+	"file of an outage":    "policy/audit/incident Outage",
 	"notification":         "policy/audit/notice Notice",
 
 	"regent apply":            "cmd/regent applyResult",

@@ -154,14 +154,18 @@ func (b *Book) takeID(now time.Time) string {
 }
 
 // post queues a message. If the receiver has been down for so long that the outbox is full, the second oldest message says
-// that some are missing. The oldest one may be on its way.
+// that some are missing. The oldest one may be on its way, and one that still wakes stays too.
 func (b *Book) post(m notice.Message) {
 	if len(b.Outbox) >= outboxMax {
 		gap := b.Outbox[2]
+		kept := slices.DeleteFunc(slices.Clone(b.Outbox[1:3]), func(old notice.Message) bool { return !b.stillWakes(old) })
 		b.Outbox = slices.Replace(b.Outbox, 1, 3, notice.Message{
 			ID: gap.ID + "-lost", Incident: gap.ID + "-lost", Time: gap.Time, Type: notice.EventsLost, Level: trouble.Warning,
 			Text: "the receiver has been down, and messages up to this time were dropped. Run: regent events",
 		})
+		if len(b.Outbox) < 2*outboxMax {
+			b.Outbox = append(b.Outbox, kept...)
+		}
 	}
 	b.Outbox = append(b.Outbox, m)
 }
@@ -172,9 +176,14 @@ func (b *Book) Next() (_ notice.Message, number uint64, ok bool) {
 		return notice.Message{}, 0, false
 	}
 	m := b.Outbox[0]
-	isOpen := slices.ContainsFunc(b.Open, func(in Incident) bool { return in.ID == m.Incident })
-	m.Over = m.Level == trouble.Critical && m.Type != audit.DoubleOwner && !isOpen
+	m.Over = m.Level == trouble.Critical && !b.stillWakes(m)
 	return m, b.Messages + 1, true
+}
+
+// stillWakes reports whether people should get up for a message now.
+func (b *Book) stillWakes(m notice.Message) bool {
+	isCritical := func(in Incident) bool { return in.ID == m.Incident && in.Level == trouble.Critical }
+	return m.Level == trouble.Critical && (m.Type == audit.DoubleOwner || slices.ContainsFunc(b.Open, isCritical))
 }
 
 // Sent removes the message with this number, unless another process has done so.

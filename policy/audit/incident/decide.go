@@ -25,6 +25,9 @@ const (
 // Decide brings the Book up to date with the last status, and puts the messages into its outbox.
 func (w *Watch) Decide(b *Book) {
 	w.ageFacts(b)
+	for i := range b.Open {
+		w.forgetEnded(&b.Open[i])
+	}
 	w.join(b)
 	w.begin(b)
 	var open []Incident
@@ -52,6 +55,20 @@ func (w *Watch) ageFacts(b *Book) {
 		}
 	}
 	w.facts = known
+}
+
+// forgetEnded lets go of the troubles that have ended while others keep the incident open. If one comes again, that is news.
+func (w *Watch) forgetEnded(in *Incident) {
+	wait := aftermath
+	if in.Lowered || in.Flaps {
+		wait = flapCalm
+	}
+	hasEnded := func(k Key) bool { return k != in.Lead && w.goneFor(k) >= wait }
+	in.Named = slices.DeleteFunc(in.Named, hasEnded)
+	in.Joined = slices.DeleteFunc(in.Joined, hasEnded)
+	if len(in.Joined) == 0 { // as it comes from the store
+		in.Joined = nil
+	}
 }
 
 // strays returns the troubles that belong to no incident.
@@ -222,6 +239,9 @@ func (w *Watch) isOver(in *Incident) bool {
 	wait := calm
 	if in.Flaps {
 		wait = flapCalm
+	}
+	if in.Lead.Kind == trouble.NoNotifier && w.hasFewNotifiers { // it has only become a notice, because a further one is gone
+		return false
 	}
 	return !slices.ContainsFunc(in.keys(), func(k Key) bool { return w.goneFor(k) < wait })
 }

@@ -69,7 +69,7 @@ func (n *night) storeBook() {
 
 func (n *night) lackQuorum(d *status.Document) {
 	if n.outage == nil {
-		n.outage = NewOutage(n.now, &n.book)
+		n.outage = NewOutage(n.now, &n.book, false)
 	}
 	if m, ok := n.outage.Message(d, n.now); ok && !n.isDown {
 		n.received = append(n.received, m.Notice("c", "h", n.now, true))
@@ -310,7 +310,6 @@ func TestFullDisksAreOneIncident(t *testing.T) {
 }
 
 func TestAnOpenIncidentHidesNoOtherTrouble(t *testing.T) {
-	failsJob := func(a *status.App) { a.Job = &status.Job{Trouble: job.Result{Outcome: job.Missed}} }
 	n := newNight(t)
 	e := n.pullPlug(2, time.Second)
 	n.lasts(e.Document, time.Minute)
@@ -389,7 +388,7 @@ func TestNobodyGetsUpForWhatIsOver(t *testing.T) {
 func TestAMachineThatIsCutOffAddsOneMessage(t *testing.T) {
 	for _, canSend := range []bool{true, false} {
 		n := newNight(t)
-		cut := NewOutage(n.now, &n.book)
+		cut := NewOutage(n.now, &n.book, false)
 		n.lasts(newEstate(1).node(2, status.NodeDown).Document, time.Hour)
 		incident := n.got("warning node_down")[0].Incident
 		if m, ok := cut.Message(nil, n.now); !ok || m.Incident != incident {
@@ -413,4 +412,102 @@ func TestAStallWakesOnlyWhenAppsStop(t *testing.T) {
 	n.lasts(e.Document, time.Hour)
 	n.lasts(newEstate(1).Document, time.Minute)
 	n.got("warning quorum_lost", "critical quorum_lost", "ok quorum_back")
+}
+
+func failsJob(a *status.App) { a.Job = &status.Job{Trouble: job.Result{Outcome: job.Missed}} }
+
+func TestATroubleThatComesAgainBesideAnOpenIncidentIsSent(t *testing.T) {
+	lost := func() estate { return newEstate(1).node(2, status.NodeDown).apps(status.AppRunning, "n1@h") }
+	n := newNight(t)
+	n.lasts(lost().each(failsJob).Document, 10*time.Minute)
+	n.lasts(newEstate(1).each(failsJob).Document, time.Hour)
+	n.got("warning node_down", "warning job_failed")
+	n.lasts(newEstate(1).each(failsJob).each(fills(2)).Document, time.Hour)
+	n.lasts(newEstate(1).each(failsJob).Document, time.Hour)
+	n.got("warning standby_full", "ok resolved")
+	n.lasts(lost().each(failsJob).Document, time.Hour)
+	n.got("warning node_down")
+
+	n = newNight(t)
+	both := newEstate(2).apps(status.AppFailed, "")
+	one := newEstate(2).apps(status.AppFailed, "")
+	one.Apps[1] = newEstate(2).Apps[1]
+	n.lasts(both.Document, 5*time.Minute)
+	n.lasts(one.Document, time.Hour)
+	n.got("critical app_down")
+	n.lasts(both.Document, time.Minute)
+	says(t, n.got("critical app_down")[0], "can't use app1")
+}
+
+func TestAGapInTheStatusesMakesNoTroubleOlder(t *testing.T) {
+	starts := newEstate(1).apps(status.AppStarting, "n2@h").Document
+	n := newNight(t)
+	n.lasts(starts, 5*time.Second)
+	n.lasts(newEstate(1).Document, 11*time.Minute)
+	n.now = n.now.Add(15 * time.Second)
+	n.lasts(starts, 5*time.Second)
+	n.lasts(newEstate(1).Document, time.Minute)
+	n.got()
+
+	n.lasts(newEstate(1).node(0, status.NodeSuspect).apps(status.AppFailingOver, "").Document, 5*time.Second)
+	n.lasts(newEstate(1).node(0, status.NodeDown).node(1, status.NodeDown).Document, 10*time.Minute)
+	n.lasts(starts, 5*time.Second)
+	n.lasts(newEstate(1).Document, time.Minute)
+	n.got("critical quorum_lost", "ok quorum_back")
+}
+
+func TestEachOutageThatWasSentGetsOneEnd(t *testing.T) {
+	n := newNight(t)
+	all := []*Outage{NewOutage(n.now, nil, false), NewOutage(n.now, &n.book, false), NewOutage(n.now, &n.book, false)}
+	n.now = n.now.Add(time.Hour)
+	for _, o := range all {
+		m, _ := o.Message(nil, n.now)
+		o.Sent(m)
+	}
+	for _, o := range all {
+		o.End(&n.book, "h", n.now)
+	}
+	n.lasts(newEstate(1).Document, time.Minute)
+	if ends := n.got("ok quorum_back", "ok quorum_back"); ends[0].Incident != all[0].ID || ends[1].Incident != all[1].ID {
+		t.Errorf("the ends are %+v", ends)
+	}
+}
+
+func TestADrainedMachineMayBeCutOffForAMoment(t *testing.T) {
+	n := newNight(t)
+	n.lasts(newEstate(1).drained(2).Document, time.Minute)
+	for name, want := range map[node.Name]bool{"n2@h": true, "n3@h": false} {
+		o := NewOutage(n.now, &n.book, n.watches[0].IsInCare([]node.Name{name}))
+		if _, got := o.Message(nil, n.now.Add(time.Minute)); got != want {
+			t.Errorf("%s sends: %v", name, got)
+		}
+	}
+}
+
+func TestTheLossOfAFurtherNotifierEndsNothing(t *testing.T) {
+	with := func(count int) *status.Document {
+		e := newEstate(1)
+		for i := range e.Nodes {
+			e.Nodes[i].Monitoring.Notifier = status.PresenceOf(i < count)
+		}
+		return e.Document
+	}
+	n := newNight(t)
+	n.lasts(with(2), time.Hour)
+	n.lasts(with(1), time.Hour)
+	n.got("warning no_notifier")
+	n.lasts(with(3), time.Minute)
+	n.got("ok resolved")
+}
+
+func TestAReceiverForOneMemberGetsTheLossOfItsGroup(t *testing.T) {
+	e := newEstate(3)
+	e.Apps[1].Together = []policy.App{"app0", "app1"}
+	w := Watch{App: "app1"}
+	w.Observe(e.Document, time.Time{})
+	for app, want := range map[policy.App]bool{"app0": true, "app1": true, "app2": false} {
+		if w.Concerns(audit.Event{Type: audit.DataLost, App: app}) != want {
+			t.Errorf("the loss of %s counts: %v", app, !want)
+		}
+	}
 }

@@ -3,8 +3,10 @@ package incident
 import (
 	"cmp"
 	"fmt"
+	"strings"
 	"time"
 
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit/notice"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/policy/trouble"
@@ -18,18 +20,26 @@ const forElection = 15 * time.Second
 // All of them use the ID of the next incident. If the quorum is lost for all, a receiver can tell that their messages are
 // the same. If only this machine is cut off, the others give that ID to the loss of its node, and send its end.
 type Outage struct {
-	since    time.Time
+	Since time.Time        `json:"since"`
+	ID    string           `json:"id"`
+	Told  trouble.Severity `json:"told"`
+
 	patience time.Duration
-	id       string
-	told     trouble.Severity
 }
 
+// bootSuffix ends the ID of an Outage whose process has never read the Book. No incident has that number.
+const bootSuffix = "-0"
+
 // NewOutage takes the last Book that the process has read. It is nil on a machine that boots, whose node needs more time.
-func NewOutage(now time.Time, last *Book) *Outage {
-	if last == nil {
-		return &Outage{since: now, patience: usual, id: fmt.Sprintf("%x-0", now.UnixMilli())}
+// An admin who works on this machine may cut it off for a moment.
+func NewOutage(now time.Time, last *Book, isInCare bool) *Outage {
+	switch {
+	case last == nil:
+		return &Outage{Since: now, patience: usual, ID: fmt.Sprintf("%x%s", now.UnixMilli(), bootSuffix)}
+	case isInCare:
+		return &Outage{Since: now, patience: forRestart, ID: last.nextID()}
 	}
-	return &Outage{since: now, patience: forElection, id: last.nextID()}
+	return &Outage{Since: now, patience: forElection, ID: last.nextID()}
 }
 
 // Message returns what to send now, if anything. d is nil if no node answers.
@@ -47,27 +57,34 @@ func (o *Outage) Message(d *status.Document, now time.Time) (_ notice.Message, o
 	default:
 		text = fmt.Sprintf("Clients can't use distributed apps, unless only this machine is cut off. %s sees %s", cmp.Or(d.Node, "The sender"), d.Quorum.Problem())
 	}
-	if now.Sub(o.since) < o.patience || !level.Exceeds(o.told) {
+	if now.Sub(o.Since) < o.patience || !level.Exceeds(o.Told) {
 		return notice.Message{}, false
 	}
-	return notice.Message{ID: o.id + "-" + string(level), Incident: o.id, Time: now.UTC(), Type: notice.QuorumLost, Level: level, Text: text}, true
+	return notice.Message{ID: o.ID + "-" + string(level), Incident: o.ID, Time: now.UTC(), Type: notice.QuorumLost, Level: level, Text: text}, true
 }
 
 // Sent notes that the receiver has taken a message of this Outage.
-func (o *Outage) Sent(m notice.Message) { o.told = m.Level }
+func (o *Outage) Sent(m notice.Message) { o.Told = m.Level }
 
 // End posts that the quorum is back, if that is news.
 func (o *Outage) End(b *Book, host string, now time.Time) {
-	lasted := now.Sub(o.since)
+	lasted := now.Sub(o.Since)
 	const slack = 5 * time.Second // the clocks of two machines differ
-	if b.Opened.UTC().After(o.since.Add(slack)) || o.told == "" && lasted < o.patience+usual {
+	isOwn := strings.HasSuffix(o.ID, bootSuffix)
+	isKnown := b.Opened.UTC().After(o.Since.Add(slack))
+	switch {
+	case o.Told == "" && (isKnown || lasted < o.patience+usual):
 		return
+	case isOwn:
+		b.Opened = policy.TimeOf(now)
+	case b.nextID() != o.ID: // whoever has taken the ID sends its end
+		return
+	default:
+		b.takeID(now)
 	}
-	b.takeID(now)
-	m := notice.Message{ID: o.id + "-back", Incident: o.id, Time: now.UTC(), Type: notice.QuorumBack, Level: trouble.Resolved}
+	m := notice.Message{ID: o.ID + "-back", Incident: o.ID, Time: now.UTC(), Type: notice.QuorumBack, Level: trouble.Resolved}
 	m.Text = fmt.Sprintf("The quorum is back after %v, so the apps can run. To see whether they do, run: regent status --check", lasted.Round(time.Second))
-	if o.told == "" {
-		m.Level = trouble.Info
+	if o.Told == "" {
 		m.Text = fmt.Sprintf("Clients may have reached no app for %v. Machine %s had no quorum, and could not send that. See: regent events", lasted.Round(time.Second), host)
 	}
 	b.post(m)

@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/explain"
+	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/policy/trouble"
 )
@@ -29,6 +31,8 @@ type Watch struct {
 	present   []*sighting // the worst first
 	care      care
 	facts     map[Fact]time.Time // when this process first saw each in the Book
+
+	hasFewNotifiers bool
 }
 
 // sighting is one trouble over time.
@@ -56,14 +60,16 @@ func (w *Watch) Observe(d *status.Document, now time.Time) {
 		w.care = care{}
 	}
 	if now.Sub(w.now) > 3*LookEvery {
-		w.unbroken = now
+		w.skipGap(now)
 	}
 	w.doc = d
 	w.now = now
 	w.present = nil
 	w.care.observe(d, now)
 	seen := map[Key]bool{}
-	for _, t := range w.troubles() {
+	all := w.troubles()
+	w.hasFewNotifiers = len(all.Of(trouble.FewNotifiers)) > 0
+	for _, t := range all.Where(failsCheck) {
 		for _, k := range keysOf(d, t) {
 			if !seen[k] {
 				w.see(k, t)
@@ -79,13 +85,44 @@ func (w *Watch) Observe(d *status.Document, now time.Time) {
 	slices.SortStableFunc(w.present, func(a, b *sighting) int { return cmp.Compare(a.rank(), b.rank()) })
 }
 
-// troubles returns those for which no view says "all is well".
-func (w *Watch) troubles() trouble.List {
-	all := explain.Troubles(w.doc)
-	if w.App != "" {
-		all = explain.CheckOnly(w.doc, []policy.App{w.App}).Troubles
+// skipGap keeps a time without statuses from counting as that of a trouble. An app may begin its start only after it.
+func (w *Watch) skipGap(now time.Time) {
+	gap := now.Sub(w.now)
+	w.unbroken = now
+	w.sightings = map[Key]*sighting{}
+	for _, s := range w.present {
+		if !s.isDue(w.now) {
+			s.first = s.first.Add(gap)
+			s.since = s.since.Add(gap)
+		}
+		w.sightings[s.Key] = s
 	}
-	return all.Where(func(t trouble.Trouble) bool { return t.Kind != trouble.Required && !trouble.List{t}.AllWell() })
+}
+
+// troubles returns all that count.
+func (w *Watch) troubles() trouble.List {
+	if w.App != "" {
+		return explain.CheckOnly(w.doc, []policy.App{w.App}).Troubles
+	}
+	return explain.Troubles(w.doc)
+}
+
+// failsCheck reports whether no view says "all is well" beside a trouble.
+func failsCheck(t trouble.Trouble) bool {
+	return t.Kind != trouble.Required && !trouble.List{t}.AllWell()
+}
+
+// Concerns reports whether an event of FactTypes counts. That of a group names only one member.
+func (w *Watch) Concerns(e audit.Event) bool {
+	if a := w.doc.FindApp(w.App); a != nil && e.Type == audit.DataLost {
+		return slices.Contains(a.Group(), e.App)
+	}
+	return w.App == "" || e.App == w.App
+}
+
+// IsInCare reports whether an admin was working on one of these nodes at the last status.
+func (w *Watch) IsInCare(nodes []node.Name) bool {
+	return slices.ContainsFunc(nodes, func(n node.Name) bool { return w.care[n] != careOfNode{} })
 }
 
 func (w *Watch) see(k Key, t trouble.Trouble) {

@@ -136,6 +136,8 @@ func (w *Watch) endMessage(in *Incident, facts []Fact) notice.Message {
 		rest = "Something else still fails the check. See: regent status --check"
 	case a != nil && a.State == status.AppStopped:
 		rest = fmt.Sprintf("All is well, but %s is stopped. To start it, run: regent start %[1]s", a.Name)
+	case w.App != "":
+		rest = fmt.Sprintf("All is well with %s, so there is nothing to do", w.App)
 	}
 	first := fmt.Sprintf("This has ended after %v: %s. %s", lasted, in.LeadText, rest)
 	m.Text = strings.Join(append([]string{first}, factLines(facts)...), "\n")

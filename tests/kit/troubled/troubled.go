@@ -76,7 +76,7 @@ func monitored(m status.Monitoring, count int) func(cluster) {
 	return func(c cluster) {
 		for i := range c.Nodes {
 			c.Nodes[i].Monitoring = status.Monitoring{Notifier: status.Missing, HTTP: status.Missing}
-			if i < count {
+			if (i+1)%len(c.Nodes) < count { // the second node is the last to get it, and the app may run there
 				c.Nodes[i].Monitoring = m
 			}
 		}

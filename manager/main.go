@@ -5,6 +5,7 @@ import (
 	"github.com/regent/regent/manager/internal/fence/guard"
 	"github.com/regent/regent/manager/internal/fence/warden"
 	"github.com/regent/regent/manager/internal/resource/mount"
+	"github.com/regent/regent/manager/internal/storage"
 	"github.com/regent/regent/manager/local/samehost"
 )
 
@@ -15,6 +16,7 @@ import (
 func Main() {
 	osproc.Main()
 	mount.Main()
+	storage.Main()
 	warden.Main(guard.NewCertifier)
 	guard.SweepMain()
 }

@@ -29,6 +29,7 @@ func (n unstableNode) Call(ctx context.Context, c machine.Command) error {
 	}
 	err := n.agent.Call(ctx, c)
 	if err == nil && c.Verb == machine.VerbReset {
+		n.runners.Copies.Reset(c.App)
 		err = errors.Join(n.jobs.Reset(ctx, c.App), n.standbys.Reset(ctx, c.App))
 	}
 	if errors.Is(err, machine.RefuseNoVerb) {

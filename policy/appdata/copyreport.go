@@ -30,6 +30,7 @@ type CopyReport struct {
 	Instant bool            `json:"instant,omitempty"` // the copy that the node has is one instant
 	Blur    string          `json:"blur,omitempty"`    // why the latest attempt has got no instant, with the way out
 	Pause   policy.Duration `json:"pause,omitempty"`   // how long the app has stood still for the last instant that needed that
+	Tight   string          `json:"tight,omitempty"`   // the pauses use most of their time; with the way out
 
 	Database  Database `json:"database,omitzero"`
 	Undecided bool     `json:"undecided,omitempty"` // the copy of a Database is no instant, and the key "database_copies" is missing

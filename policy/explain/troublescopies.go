@@ -203,6 +203,9 @@ func (f *finder) blurredCopies(a *status.App) {
 		add(trouble.DatabaseCopies, text, c.Copy.Blur)
 	} else if c, ok := standbyWith(func(r appdata.CopyReport) bool { return r.Blur != "" }); ok {
 		add(trouble.CopyBlurred, fmt.Sprintf("the files of the copy on %s are from different moments", c.Node), c.Copy.Blur)
+	} else if c, ok := standbyWith(func(r appdata.CopyReport) bool { return r.Tight != "" }); ok {
+		cause, wayOut := splitBlur(c.Copy.Tight)
+		f.add(trouble.Trouble{Kind: trouble.PauseTight, App: a.Name, Text: fmt.Sprintf("%s: %s", a.Name, cause), Advice: wayOut})
 	}
 }
 

@@ -83,6 +83,7 @@ const (
 	AsideCrowds    Kind = "set_aside_room"
 	DatabaseCopies Kind = "database_copies"
 	CopyBlurred    Kind = "copy_blurred"
+	PauseTight     Kind = "pause_tight"
 	CopyWaits      Kind = "copy_waits"
 )
 
@@ -217,6 +218,7 @@ var Table = []Row{
 	{Kind: DatabaseCopies, Level: Degraded, Meaning: "a standby gets no instant of a database"},
 	{Kind: CopyWaits, Level: Notice, Meaning: "copies wait for dpkg or rpm on a standby, or for a member of their group"},
 	{Kind: CopyBlurred, Level: Notice, Meaning: "the files of a copy are from different moments"},
+	{Kind: PauseTight, Level: Notice, Meaning: "the pauses for an app's copies use most of `copy_pause`"},
 
 	{Kind: Mount, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "the start of an app's unit mounts a disk that nothing unmounts"},
 	{Kind: Adopting, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "a unit or a project ran before it became an app, and has not stopped yet"},

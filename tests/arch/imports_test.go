@@ -104,7 +104,7 @@ var libraries = map[string][]string{
 	"golang.org/x/sync/singleflight":           {"manager/internal/resource/mount", app + "apps", "internal/host/procinfo"},
 	"golang.org/x/sync/errgroup":               {"kv", "manager/internal/resource/floatingip", "manager/internal/resource/unit"},
 	"github.com/klauspost/compress/s2":         {natsd + "/..."},
-	"github.com/minio/highwayhash":             {natsd + "/..."},
+	"github.com/minio/highwayhash":             {natsd + "/...", storage + "/dircopy"},
 	"github.com/nats-io/nats.go/...":           {".", "bus/...", "kv", "embedded", node + "migrate", node + "link", node + "keys", node + "voter", node + "roster", app + "apps", app + "handover", app + "standbys", fence + "guard", fence + "wardenconn", storage + "/...", "manager/remote", "manager/singleton/...", "cmd/regent/..."},
 	"github.com/nats-io/nats-server/v2/server": {"embedded", natsd},
 	"github.com/nats-io/jwt/v2":                {"bus/cred", "embedded"},

@@ -106,13 +106,6 @@ func Activity(pid int) string {
 	return read(procFile(pid, "stat")) // this kernel does not count I/O
 }
 
-// Written returns how many bytes of files a process has changed. It is 0 if the kernel does not count that.
-func Written(pid int) (bytes int64) {
-	_, rest, _ := strings.Cut(read(procFile(pid, "io")), "\nwrite_bytes:")
-	_, _ = fmt.Sscan(rest, &bytes)
-	return bytes
-}
-
 // OOMScore returns the oom_score_adj of a process.
 func OOMScore(pid int) int {
 	score, _ := strconv.Atoi(strings.TrimSpace(read(procFile(pid, "oom_score_adj"))))

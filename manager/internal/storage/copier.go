@@ -53,6 +53,7 @@ type Copier struct {
 	found    databases // as the holder
 	instants instants
 	blur     string // see appdata.CopyReport
+	tight    string // the same
 	pause    policy.Duration
 }
 
@@ -165,6 +166,7 @@ func (c *Copier) Report() appdata.CopyReport {
 	}
 	r.Every, r.Made = policy.Duration(c.data.Every), c.made
 	r.Blur, r.Pause = c.blur, c.pause
+	r.Tight = c.tight
 	r = c.caution().Fill(r) // Look fills that in again, when it knows whether the copy is an instant
 	return c.schedule.Fill(c.node.now(), r)
 }
@@ -197,6 +199,7 @@ func (c *Copier) Look(ctx context.Context, copied appdata.CopyReport, judge func
 		c.mu.Lock()
 		c.searched = false // the app may create a database
 		c.blur, c.pause = "", 0
+		c.tight = ""
 		c.mu.Unlock()
 	}
 	if r.Copy.Every > 0 {
@@ -275,6 +278,7 @@ func (c *Copier) Hold(ctx context.Context, user policy.App, w Writer) (release f
 	c.mu.Unlock()
 	started := c.node.Stamps.now() // the clock of the stamps, which nobody can set
 	release = sync.OnceFunc(func() {
+		c.node.noteEnd(user, c.present().Group, w)
 		if data := c.present(); user != c.app && data.Every > 0 {
 			c.touch(data.Dirs, started)
 		}

@@ -80,6 +80,9 @@ type Copies struct {
 	apps     map[policy.App]*Copier         // none is ever removed, so its holds outlast a reload
 	cameras  map[policy.App]*dircopy.Camera // by the first app of a group
 	endpoint *stream.Endpoint               // nil until an app has the key
+
+	fragileMu sync.Mutex
+	fragile   map[policy.App]fragility
 }
 
 // NewCopies does no I/O.
@@ -89,6 +92,7 @@ func NewCopies(s CopiesSettings) *Copies {
 	c.asides = dircopy.NewAsides(s.Dir, s.Vault)
 	c.asidesTurn, c.setAside = make(chan struct{}, 1), make(chan struct{}, 1)
 	c.cameras = map[policy.App]*dircopy.Camera{}
+	c.fragile = map[policy.App]fragility{}
 	c.life, c.end = context.WithCancel(context.Background())
 	return c
 }

@@ -145,12 +145,7 @@ func RefusePatterns(ctx context.Context, data Data) []string {
 	var mu sync.Mutex
 	var patterns, texts []string
 	async.Receive(ctx, async.Go(func() {
-		scope := dircopy.Scope{Except: data.Except, InProcess: data.InProcess, Runs: true}
-		for _, d := range data.Dirs {
-			if path, err := d.Locate(ctx); err == nil && path != "" {
-				scope.Paths = append(scope.Paths, path)
-			}
-		}
+		scope := dircopy.Scope{Except: data.Except, InProcess: data.InProcess, Runs: true, Paths: data.locate(ctx)}
 		new(dircopy.Search).FindMatches(ctx, scope, func(m appdata.Match) {
 			mu.Lock()
 			defer mu.Unlock()

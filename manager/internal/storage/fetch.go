@@ -188,6 +188,7 @@ func (a *attempt) noteInstant(got fetching) {
 	a.blur = appdata.Shorten(got.blur)
 	if got.verdict != (dircopy.Verdict{}) || got.blur == appdata.NoInstants {
 		a.pause = got.verdict.Pause
+		a.tight = appdata.Shorten(got.verdict.Tight)
 	}
 	if got.blur != "" || got.verdict.At == 0 {
 		a.instants.withoutAt, a.instants.isBlurred = a.node.now(), got.blur != ""
@@ -209,6 +210,7 @@ func (a *attempt) fetch(ctx context.Context, tried policy.Time, isLastTry bool) 
 	if err != nil {
 		return got, err
 	}
+	a.node.learnFragile(a.data.Group, begin.Fragile)
 	wanted, targets, err := a.choose(ctx, begin)
 	if err != nil || len(targets) == 0 {
 		return got, err

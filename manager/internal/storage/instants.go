@@ -14,10 +14,18 @@ import (
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager/internal/storage/dircopy"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/appdata"
 )
 
 // Writer is a running member of a group, which may write to the data.
-type Writer = dircopy.App
+type Writer interface {
+	dircopy.App
+	// TakeEnd reports once that the member has ended by itself.
+	TakeEnd() (sincePause time.Duration, pauses int, ok bool)
+}
+
+// Main must be called at the start of main. In a child of the copies it never returns.
+func Main() { dircopy.Main() }
 
 // shadowDir is also named in package private, which must accept what a crash leaves there.
 func (c *Copies) shadowDir() string { return filepath.Join(c.Dir, ".shadows") }
@@ -39,7 +47,13 @@ func (c *Copies) cameraOf(group []policy.App) *dircopy.Camera {
 
 func (c *Copies) sceneOf(ctx context.Context, head policy.App) (dircopy.Scene, error) {
 	first := c.Of(head).present()
+	for user, w := range c.usersOf(first.Group) { // a container may have restarted alone
+		c.noteEnd(user, first.Group, w)
+	}
 	scene := dircopy.Scene{App: c.writersOf(first.Group), Every: first.Every, PauseMax: first.PauseMax, InProcess: first.InProcess}
+	if fragile := c.fragileOf(first.Group); len(fragile) > 0 {
+		scene.Fragile = fragile[0]
+	}
 	for _, app := range first.Group {
 		data := c.Of(app).present()
 		data.Except = c.Of(app).sparing(data.Except)
@@ -65,24 +79,55 @@ func (c *Copies) sceneOf(ctx context.Context, head policy.App) (dircopy.Scene, e
 }
 
 func (d Data) source(place Place) dircopy.Source {
-	return dircopy.Source{Path: place.Path, Seen: place.Info, Except: d.Except}
+	return dircopy.Source{Path: place.Path, Seen: place.Info, Except: d.Except, InProcess: d.InProcess, NoInstants: d.PauseMax == 0}
+}
+
+// WarnOfPauses returns "" unless this machine would need most of a pause for the busy data of a group. It may hang.
+func WarnOfPauses(ctx context.Context, group []Data) string {
+	var bytes int64
+	var needs time.Duration
+	for _, data := range group {
+		if data.PauseMax == 0 || data.InProcess {
+			return ""
+		}
+		scope := dircopy.Scope{Paths: data.locate(ctx), Except: data.Except}
+		own, ownNeeds := dircopy.EstimatePause(ctx, scope, data.PauseMax/time.Duration(len(group)))
+		bytes += own
+		needs += ownNeeds
+	}
+	return appdata.PauseWarning(bytes, needs, group[0].PauseMax)
+}
+
+// locate returns the directories that it can find.
+func (d Data) locate(ctx context.Context) (paths []string) {
+	for _, dir := range d.Dirs {
+		if path, err := dir.Locate(ctx); err == nil && path != "" {
+			paths = append(paths, path)
+		}
+	}
+	return paths
 }
 
 // removeOldShadows is for those that an earlier run of the node has left. It may hang.
 func (c *Copier) removeOldShadows(ctx context.Context, data Data) {
-	var paths []string
-	for _, d := range data.Dirs {
-		if path, err := d.Locate(ctx); err == nil && path != "" {
-			paths = append(paths, path)
-		}
-	}
-	dircopy.RemoveOldShadows(c.node.shadowDir(), paths)
+	dircopy.RemoveOldShadows(c.node.shadowDir(), data.locate(ctx))
 }
 
 // writers are all that run of a group.
-type writers []Writer
+type writers []dircopy.App
 
+// writersOf leaves out the fragile ones, which the camera then treats like any program outside the app.
 func (c *Copies) writersOf(group []policy.App) writers {
+	all := map[policy.App]dircopy.App{}
+	for user, w := range c.usersOf(group) {
+		if !c.isFragile(user) {
+			all[user] = w
+		}
+	}
+	return slices.Collect(maps.Values(all))
+}
+
+func (c *Copies) usersOf(group []policy.App) map[policy.App]Writer {
 	all := map[policy.App]Writer{} // each member holds the data of all
 	for _, app := range group {
 		copier := c.Of(app)
@@ -94,7 +139,7 @@ func (c *Copies) writersOf(group []policy.App) writers {
 		}
 		copier.mu.Unlock()
 	}
-	return slices.Collect(maps.Values(all))
+	return all
 }
 
 func (all writers) Processes() (pids []int) {
@@ -128,11 +173,11 @@ func (all writers) Pause(limit time.Duration) (func() bool, error) {
 		resume func() bool
 		err    error
 	}
-	able := slices.DeleteFunc(slices.Clone(all), func(w Writer) bool {
+	able := slices.DeleteFunc(slices.Clone(all), func(w dircopy.App) bool {
 		_, err := w.PauseMax()
 		return err != nil
 	})
-	results := async.Map(able, func(w Writer) (p paused) {
+	results := async.Map(able, func(w dircopy.App) (p paused) {
 		p.resume, p.err = w.Pause(limit)
 		return p
 	})

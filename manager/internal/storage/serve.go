@@ -54,10 +54,8 @@ func (c *Copier) serve(ctx context.Context, conn net.Conn) error {
 	}
 	data.Except = c.spareDatabases(ctx, data, places)
 	begin.Except = data.Except.Texts()
-	var camera *dircopy.Camera
-	if data.PauseMax > 0 {
-		camera, begin.Instants = c.node.cameraOf(data.Group), true
-	}
+	begin.Instants = data.PauseMax > 0
+	begin.Fragile = c.node.fragileOf(data.Group)
 	if err := send(conn, begin); err != nil {
 		return err
 	}
@@ -80,7 +78,7 @@ func (c *Copier) serve(ctx context.Context, conn net.Conn) error {
 		}
 		sources = append(sources, source)
 	}
-	if err := dircopy.Serve(ctx, limited{conn, ctx, c.limiter}, sources, camera); err != nil {
+	if err := dircopy.Serve(ctx, limited{conn, ctx, c.limiter}, sources, c.node.cameraOf(data.Group)); err != nil {
 		return err
 	}
 	end, _, whyNot := c.offer(ctx, data)

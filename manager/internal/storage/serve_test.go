@@ -55,6 +55,7 @@ func newHolder(t *testing.T) holder {
 	c.Steer("web", appdata.Steering{Nodes: []node.Name{"a@h", "b@h"}})
 	locate := func(context.Context) (string, error) { return dir, nil }
 	c.Of("web").configure(Data{
+		Group: []policy.App{"web"},
 		Dirs:  []Dir{{Name: "/data", Locate: locate, MaxLag: time.Hour, Kept: true}},
 		Every: time.Minute, Check: func(string) error { return nil },
 		KeepsNumbers: func(context.Context) (bool, error) { return false, nil },

@@ -32,6 +32,8 @@ type offer struct {
 	NumericIDs bool `json:"numeric_ids,omitempty"` // the holder decides, because a standby may lack the app's unit
 	Instants   bool `json:"instants,omitempty"`    // the holder answers a dircopy.Wish
 
+	Fragile []policy.App `json:"fragile,omitempty"` // the apps that it no longer pauses
+
 	Except []string `json:"except,omitempty"` // the holder decides, because the files of two nodes may differ
 
 	Rewritten string `json:"rewritten,omitempty"` // answers Blurred: a busy file that is rewritten in place

@@ -19,6 +19,12 @@ type ContainerEnd struct {
 	AddedInit   bool // see compose.Model.AddsInit
 }
 
+// IsOwn reports whether nobody has ended the container's program.
+func (e ContainerEnd) IsOwn() bool {
+	const killed, terminated = 128 + 9, 128 + 15
+	return e.Exited && !e.Signalled && !e.OutOfMemory && e.Code != killed && e.Code != terminated
+}
+
 // Failure returns nil if the container has finished its work, so that the app goes on without it.
 func (e ContainerEnd) Failure() error {
 	switch {

@@ -175,6 +175,7 @@ var examples = map[trouble.Kind]func(cluster){
 	trouble.AsideCrowds:    copied(appdata.CopyReport{Aside: "/srv/aside", AsideCount: 1, AsideBytes: 5e9, AsideCrowds: true}),
 	trouble.DatabaseCopies: copied(appdata.CopyReport{Undecided: true, Database: appdata.Database{Kind: "SQLite", Path: "/srv/www/db"}}),
 	trouble.CopyWaits:      copied(appdata.CopyReport{Packages: true}),
+	trouble.PauseTight:     copied(appdata.CopyReport{Tight: appdata.PauseWarning(3e9, 700*time.Millisecond, time.Second)}),
 	trouble.CopyBlurred:    copied(appdata.CopyReport{Blur: "/srv/www/log keeps changing. Raise copy_pause"}),
 	trouble.CopyKeyMissing: func(c cluster) { c.standby.Copy.Every = policy.Duration(time.Minute) },
 	trouble.CopyOverdue: func(c cluster) {

@@ -24,7 +24,9 @@ func (r *Reloader) surveyCopies(used, files *config.Config) map[policy.App][]str
 	}
 	noRsync := storage.CheckRsync()
 	all := map[policy.App][]string{}
-	for i, notes := range async.Map(copied, func(app config.App) []string { return r.notesOnSettings(used, files, app) }) {
+	for i, notes := range async.Map(copied, func(app config.App) []string {
+		return append(r.notesOnSettings(used, files, app), r.notesOnPauses(files, app)...)
+	}) {
 		texts := []string{}
 		if noRsync != nil {
 			texts = append(texts, "no copy of its data can be made: "+noRsync.Error())
@@ -53,6 +55,26 @@ func (r *Reloader) notesOnSettings(used, files *config.Config, app config.App) [
 		return notes
 	})
 	return notes
+}
+
+// notesOnPauses speaks for a whole group, under the name of its first app.
+func (r *Reloader) notesOnPauses(files *config.Config, app config.App) []string {
+	names := workload.Of(r.Runners.definition(files, app)).Copied().Group
+	if names[0] != app.Name {
+		return nil
+	}
+	var group []storage.Data
+	for _, name := range names {
+		member, _ := files.App(name) // the group comes from these files
+		group = append(group, workload.Of(r.Runners.definition(files, *member)).Copied())
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), linkSearchMax)
+	defer cancel()
+	text, _ := async.Within(context.Background(), searchMax, func() string { return storage.WarnOfPauses(ctx, group) }) // a disk may hang
+	if text == "" {
+		return nil
+	}
+	return []string{text}
 }
 
 // patternSearchMax is what a large cache adds to "regent apply". The copies spare a database that this search misses.

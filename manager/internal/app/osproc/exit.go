@@ -48,6 +48,19 @@ func (c *child) exitOf(state *os.ProcessState, ran time.Duration, left, isDaemon
 	return e
 }
 
+// lastOwnEnd takes the end of the child. That of a project comes late, or not at all if a container restarts alone.
+func (c Command) lastOwnEnd(ofChild time.Time) time.Time {
+	if c.Compose != "" {
+		return compose.ReadReport(c.Unit).Exited
+	}
+	return ofChild
+}
+
+// wasSignaledToEnd reports whether another process, or the kernel, has ended a program.
+func wasSignaledToEnd(r run.Result) bool {
+	return r.Status == 128+int(syscall.SIGKILL) || r.Status == 128+int(syscall.SIGTERM)
+}
+
 // whyStandInEnded returns the end of a reason, or "". The child must have ended.
 func (c *child) whyStandInEnded() string {
 	if c.verdict == nil {

@@ -166,6 +166,9 @@ func (r *Runner) supervise(i *run.Instance, s run.Start, c *child, call execCall
 	if pauses.IsWanted() {
 		defer pauses.Attach(r.pauseTarget(i, c))()
 	}
+	var ownEnd atomic.Pointer[time.Time]
+	ownEnd.Store(&time.Time{})
+	pauses.WatchEnds(func() time.Time { return r.Command.lastOwnEnd(*ownEnd.Load()) })
 	if f := b.freezer(c, pauses.IsWanted()); f != nil {
 		forbidFreeze = i.AllowFreeze(f)
 	}
@@ -175,6 +178,7 @@ func (r *Runner) supervise(i *run.Instance, s run.Start, c *child, call execCall
 	}
 	go watchProgram(i, b, c)
 	async.Receive(i.Ending(), c.exited)
+	endedAt := time.Now()
 	i.EndChecks()
 	forbidFreeze()
 	unfinished := !s.Due.IsZero() && r.awaitLeftovers(i, c)
@@ -195,7 +199,12 @@ func (r *Runner) supervise(i *run.Instance, s run.Start, c *child, call execCall
 	case stopped:
 		return r.limits().explain(c, run.Result{Started: true, Normal: true, Reason: "stopped: " + state.String()}), nil
 	default:
-		return r.limits().explain(c, c.exitOf(state, ran, left, r.Command.isDaemonUnit())), nil
+		result := r.limits().explain(c, c.exitOf(state, ran, left, r.Command.isDaemonUnit()))
+		isFinishedRun := result.Normal && !s.Due.IsZero()
+		if !isFinishedRun && !wasSignaledToEnd(result) {
+			ownEnd.Store(&endedAt)
+		}
+		return result, nil
 	}
 }
 

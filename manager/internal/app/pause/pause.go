@@ -41,6 +41,10 @@ type Control struct {
 	total  atomic.Int64  // the duration of all pauses
 	wanted atomic.Bool
 	target atomic.Pointer[Target]
+
+	resumed atomic.Pointer[time.Time]        // nil: there has been no pause
+	ends    atomic.Pointer[func() time.Time] // see WatchEnds
+	taken   atomic.Pointer[time.Time]        // the last of them that TakeEnd has returned
 }
 
 type key struct{}
@@ -100,6 +104,7 @@ func (c *Control) Pause(limit time.Duration) (resume func() bool, _ error) {
 	leave := func() {
 		cancel()
 		c.total.Add(int64(time.Since(began)))
+		c.resumed.Store(new(time.Now()))
 		c.edges.Add(1)
 		<-c.turn
 	}
@@ -133,6 +138,30 @@ func (c *Control) unlessStopping(err error) error {
 
 // Total returns how long all pauses that are over have taken.
 func (c *Control) Total() time.Duration { return time.Duration(c.total.Load()) }
+
+// WatchEnds says how to learn when the program, or one of its containers, has last ended by itself.
+func (c *Control) WatchEnds(last func() time.Time) {
+	c.taken.Store(new(time.Now()))
+	c.ends.Store(&last)
+}
+
+// TakeEnd returns each such end once: how long after the last pause it has come, and how many pauses there have been.
+func (c *Control) TakeEnd() (sincePause time.Duration, pauses int, ok bool) {
+	last := c.ends.Load()
+	if last == nil {
+		return 0, 0, false
+	}
+	at := (*last)()
+	taken := c.taken.Load()
+	if !at.After(*taken) || !c.taken.CompareAndSwap(taken, &at) {
+		return 0, 0, false
+	}
+	sincePause = Unlimited
+	if resumed := c.resumed.Load(); resumed != nil {
+		sincePause = at.Sub(*resumed).Abs() // the program may end before the node has noted the thaw
+	}
+	return sincePause, int(c.edges.Load() / 2), true
+}
 
 // Check repeats an attempt that has failed during a pause. No pause can begin during the second one, so a hang is found
 // however frequent the pauses are.

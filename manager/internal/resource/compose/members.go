@@ -100,6 +100,7 @@ type members struct {
 	relapse string    // the service whose healthcheck has ended the instance before this one
 	up      bool      // compose has started all services
 	ready   bool      // see Report
+	exited  time.Time // the same
 }
 
 func newMembers(in StandIn, m Model, containers []Container, last Report) members {
@@ -118,6 +119,9 @@ func newMembers(in StandIn, m Model, containers []Container, last Report) member
 
 // fail notes the failure of a container, and returns the remedy with the pause before it.
 func (ms *members) fail(m *member, e project.ContainerEnd, now time.Time) (project.Remedy, time.Duration) {
+	if e.IsOwn() {
+		ms.exited = cmp.Or(m.State.FinishedAt, now)
+	}
 	own := m.Labels.Service
 	hasGuests := slices.ContainsFunc(ms.model.names(), func(guest string) bool { return ms.model.livesIn(guest, own) })
 	if ms.Restart.Always && e.IsClean() && !hasGuests && !m.streak.Ended(e.Ran) {
@@ -198,6 +202,7 @@ func (ms *members) unfinished() (services []string) {
 // report also notes whether the project has been ready. runs() reports whether a container has a process.
 func (ms *members) report(now time.Time, runs func(Container) bool) (r Report) {
 	var states []string
+	r.Exited = ms.exited
 	r.AllRun, r.OnlySidecars = ms.up, true
 	for _, m := range ms.all {
 		name, awaited := m.Labels.Service, ""

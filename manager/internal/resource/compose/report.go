@@ -32,6 +32,8 @@ type Report struct {
 	OnlySidecars bool   // only sidecars that restart again and again are down, so the app's own health check goes on
 	Unhealthy    string // the service whose healthcheck ends the app
 
+	Exited time.Time // when a container last ended by itself
+
 	Forwards []forward
 }
 

@@ -304,7 +304,11 @@ func (w *watch) ended(ctx context.Context, m *member) error {
 	w.noteStops(ctx, m)
 	var next project.Remedy
 	var pause time.Duration
-	switch w.update(func() { next, pause = w.members.fail(m, e, time.Now()) }); next {
+	w.update(func() { next, pause = w.members.fail(m, e, time.Now()) })
+	if e.IsOwn() && next != project.RestartAlone {
+		_ = w.publish() // without it, the node does not learn that a pause may have ended the container
+	}
+	switch next {
 	case project.RestartApp:
 		return fmt.Errorf("the service %s %w", service, e.Failure())
 	case project.GiveUp:

@@ -12,7 +12,7 @@ type applier struct {
 	*site
 	keeper  *Keeper
 	time    time.Time
-	entries *reader
+	entries *listReader
 	aside   *tree // nil until a file is set aside
 	changed unsynced
 }

@@ -55,8 +55,13 @@ type Camera struct {
 	serial      int                 // of the latest pass of any take
 	speed       float64             // of reading a busy file, in bytes per second
 	tooLarge    map[inodeOf]backoff // the files that have lately changed faster than a pause could read them
-	scattered   error               // says that changes have escaped the pauses
-	scatteredAt time.Time
+	scatteredAt time.Time           // when a change last escaped a pause
+	vain        vain                // of the last pause, unless it gave an instant
+	wasRestless bool                // the last take has needed a pause, or has failed
+	nextHope    time.Time           // see hopelessMax
+	sampledAt   time.Time           // see sampleSpeed
+
+	memo memo
 
 	mu    sync.Mutex
 	moved []movedFile
@@ -167,7 +172,7 @@ func (c *Camera) takeNew(t *talk) *instant {
 	}
 	if err == nil {
 		result.shadows = c.shadows
-		err = (&take{Camera: c, scene: scene, ctx: t.ctx, advance: advance, search: t.search}).run(result)
+		err = (&take{Camera: c, scene: scene, ctx: t.ctx, advance: advance, search: t.search, reader: &t.reader}).run(result)
 		c.shadows.expires = time.Now().Add(retention(scene.Every))
 	}
 	if err != nil {
@@ -234,6 +239,7 @@ func (c *Camera) guard(s *shadows) {
 
 // Close removes the shadows that no standby reads. It waits for a take.
 func (c *Camera) Close() {
+	c.memo.clear()
 	c.turn <- struct{}{}
 	defer func() { <-c.turn }()
 	if c.shadows != nil {

@@ -28,7 +28,6 @@ type change struct {
 	Inside  bool   `json:"inside"` // the work directory is in the target
 	Stamped bool   `json:"stamped"`
 	TopTime int64  `json:"top_time"`
-	IsLast  bool   `json:"-"` // the app waits for this copy
 }
 
 func (j journal) nextStamp() string { return j.StampName + ".next" }
@@ -54,6 +53,7 @@ func (k *Keeper) commit(j journal, stamps [][]byte) error {
 	for i, c := range j.Changes {
 		j.Changes[i].Stamped = stamps[i] != nil
 		err := k.at(c, func(s *site) error {
+			s.ledger.check(&s.target)
 			if err := s.prepareStamp(j, c, stamps[i]); err != nil || oneStep {
 				return err
 			}

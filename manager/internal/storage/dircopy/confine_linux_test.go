@@ -19,7 +19,7 @@ func (p *pair) ask(args ...string) error {
 	defer cancel()
 	near, far := net.Pipe()
 	defer release(near)
-	go func() { _ = Serve(ctx, far, p.sources, nil) }()
+	go func() { _ = Serve(ctx, far, p.sources, p.blindCamera) }()
 	into, err := resolve(p.target, true)
 	p.must(err)
 	defer into.close()

@@ -27,6 +27,8 @@ const (
 	youngBudget budget = 1 << 30
 	// openCost is the number of bytes that take as long to read as a file takes to open.
 	openCost = 16 << 10
+	// holesMax limits the holes of a file that gets a checksum, which reads them.
+	holesMax = 1 << 30
 )
 
 // mappings are the files that processes could write through memory at one time. Only the first such write sets a ctime.
@@ -115,12 +117,11 @@ func (m mappings) doubts(f found, now time.Time) (traits int64) {
 // budget is the number of bytes that the holder may still read for checksums.
 type budget int64
 
-func (b *budget) spend(v version) bool {
-	const holesMax = 1 << 30
-	if !v.isRegular() || v.size >= int64(*b)-openCost || v.size-v.allocated > holesMax {
+func (b *budget) spend(bytes int64) bool {
+	if bytes >= int64(*b)-openCost {
 		return false
 	}
-	*b -= budget(v.size + openCost)
+	*b -= budget(bytes + openCost)
 	return true
 }
 
@@ -154,10 +155,11 @@ type scanner struct {
 	buffer  []byte
 }
 
-func (s *scanner) scan(d dir, name string, use func([]byte)) error {
+func (s *scanner) sum(d dir, name string) (int64, error) {
+	var sum checksum
 	fd, err := d.open(name, unix.O_NONBLOCK|unix.O_NOCTTY)
 	if err != nil {
-		return err
+		return sum.value(), err
 	}
 	defer func() { _ = unix.Close(fd) }()
 	if s.buffer == nil {
@@ -166,31 +168,32 @@ func (s *scanner) scan(d dir, name string, use func([]byte)) error {
 	for {
 		n, err := unix.Read(fd, s.buffer)
 		if n <= 0 {
-			return err
+			return sum.value(), err
 		}
-		use(s.buffer[:n])
+		sum.add(s.buffer[:n])
 		if err := s.advance(); err != nil {
-			return err
+			return sum.value(), err
 		}
 	}
 }
 
-func (s *scanner) sum(d dir, name string) (int64, error) {
-	var sum checksum
-	err := s.scan(d, name, sum.add)
-	return sum.value(), err
-}
-
-// identify returns a text that is equal only for equal contents.
-func (s *scanner) identify(t *tree, path string, v version) (string, error) {
+// identify returns what is equal only for equal contents of the same size.
+func (f *fetch) identify(t *tree, path string, v version, known summed) (sumsDigest, error) {
 	d, name, err := t.parent(path)
 	if err != nil {
-		return "", err
+		return sumsDigest{}, err
 	}
 	if !v.isRegular() {
-		return d.readlink(name)
+		text, err := d.readlink(name)
+		return sha256.Sum256([]byte(text)), err
 	}
-	hash := sha256.New()
-	err = s.scan(d, name, func(piece []byte) { hash.Write(piece) })
-	return string(hash.Sum(nil)), err
+	file, err := d.file(name)
+	if err != nil {
+		return sumsDigest{}, err
+	}
+	defer release(file)
+	if known, err = f.sumsOf(file, known); err != nil {
+		return sumsDigest{}, err
+	}
+	return known.sums.digest(), nil
 }

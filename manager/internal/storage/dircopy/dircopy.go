@@ -1,7 +1,8 @@
 // Package dircopy copies the directories of an app from its holder to a standby, over any byte stream.
 //
 // The holder lists its files. The standby compares that list with its own files and with the record of its last copy,
-// and lets rsync fetch what may differ into a stage. A commit renames the staged files into place, under a journal.
+// and fetches what may differ into a stage: the changed blocks of large files, and the rest with rsync.
+// A commit renames the staged files into place, under a journal.
 // See docs/dev/dircopy.md.
 package dircopy
 
@@ -44,6 +45,9 @@ type Source struct {
 	Seen    fs.FileInfo    // unless nil, Serve refuses if Path no longer leads to this directory
 	TopOnly bool           // copy only the directory itself, as if it were empty
 	Except  appdata.Except // the standby's Request must have the same
+
+	InProcess  bool // see Scene
+	NoInstants bool // the app gets none
 }
 
 // Cover is what keeps other users from a directory of the holder. A standby needs it to make the missing parents of its copy.

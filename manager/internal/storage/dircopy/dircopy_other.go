@@ -12,6 +12,9 @@ import (
 	"github.com/regent/regent/policy/appdata"
 )
 
+// Main has nothing to do.
+func Main() {}
+
 // Check refuses, because copies need Linux.
 func Check() error {
 	return fmt.Errorf("%w, and Linux. Remove copy_every, or this node from the app's nodes", ErrNoRsync)
@@ -21,6 +24,9 @@ func Check() error {
 func FindDatabase(context.Context, string, appdata.Except) (Database, error) {
 	return Database{}, Check()
 }
+
+// EstimatePause finds nothing on this system.
+func EstimatePause(context.Context, Scope, time.Duration) (int64, time.Duration) { return 0, 0 }
 
 // CoverOf refuses like Check.
 func CoverOf(string) (Cover, error) { return Cover{}, Check() }

@@ -90,6 +90,8 @@ func watch(t *talk, limit time.Duration, fail context.CancelCauseFunc) {
 
 func (k *Keeper) fetchAll(t *talk, r Request, m *meter, result *Fetched) error {
 	k.clean = false
+	t.reader.isLast = r.Last
+	defer t.reader.close()
 	if r.Wish != nil {
 		if err := result.ask(t, r); err != nil {
 			return err
@@ -116,9 +118,9 @@ func (k *Keeper) fetchAll(t *talk, r Request, m *meter, result *Fetched) error {
 		}
 		f := fetch{
 			site: s, talk: t, meter: m, files: scanner{advance: t.advance},
-			question: question{Source: i, Sources: len(r.Targets), Last: r.Last},
-			unique:   target.Unique, ownStamp: target.OwnStamp, until: target.Until, numericIDs: r.NumericIDs,
-			change: change{Path: target.Path, IsLast: r.Last}, except: r.Except, shelters: map[string]bool{},
+			question: question{Source: i, Sources: len(r.Targets), Last: r.Last, Patches: true}, key: ownKey,
+			unique: target.Unique, ownStamp: target.OwnStamp, until: target.Until, numericIDs: r.NumericIDs,
+			change: change{Path: target.Path}, except: r.Except, shelters: map[string]bool{},
 			isInstant: r.Wish != nil && result.Blur == "", onlyInstant: r.OnlyInstant,
 		}
 		err = f.run(appdata.FilePrefix + string(k.app))
@@ -177,6 +179,9 @@ type fetch struct {
 	shelters         map[string]bool // the directories of the target that have a left-out mount below them
 
 	lastList *recollection
+	mayPatch bool    // the holder knows patchFrame
+	key      hashKey // the holder's, if it has one
+	pacer    pacer
 
 	isInstant   bool // the list is that of an instant, and no file has differed from it so far
 	onlyInstant bool
@@ -186,7 +191,7 @@ type fetch struct {
 	stirred  bool            // the last listing may lack a renamed file
 	links    map[int64]step  // by the holder's inode: all names of a file must be in one run of rsync
 	lent     map[int64]bool  // the inodes with several names that are in the basis
-	blanks   map[string]bool // the paths whose spares this pass has put into the stage
+	blanks   map[string]bool // the paths that this pass has patched
 	vanished map[look]bool   // the files that the last pass has not got
 	skipped  entry           // a file that rsync has not delivered, although the next listing has it unchanged
 	skips    int             // how often in a row

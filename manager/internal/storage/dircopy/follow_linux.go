@@ -3,7 +3,7 @@ package dircopy
 // How does a pass bring the shadow of one file up to date?
 
 import (
-	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -32,10 +32,16 @@ func (t *take) follow(v *view, it item, p *pass) error {
 		return nil
 	}
 	path := v.wholePath(it.path)
-	file, err := v.pin(it)
+	file, err := pin(v.data, it.path, it.inode)
 	if file == nil {
 		p.moving = append(p.moving, path)
 		return about(path, err)
+	}
+	if p.defers && isDoubted && from == 0 && f.canWait(file, p.deferred) {
+		release(file)
+		p.deferred += f.lastChurn
+		p.unsure = path
+		return nil
 	}
 	if f == nil {
 		p.hasNew = true
@@ -50,7 +56,8 @@ func (t *take) follow(v *view, it item, p *pass) error {
 		return err
 	}
 	f.seen, f.doubted, f.unread = it.version, true, from // it stays doubted if the reading fails
-	err = t.read(v, it, from, it.size)
+	err = t.read(v, it, from, it.size, &p.effort)
+	p.hasChanges = p.hasChanges || f.changed
 	isPaused := !t.deadline.IsZero()
 	if isPaused && t.outlastsPause(v, it) {
 		p.unsettled = append(p.unsettled, unsettled{v, it})
@@ -71,6 +78,20 @@ func (t *take) follow(v *view, it item, p *pass) error {
 	return nil
 }
 
+// canWait reports whether a file needs no reading before a pause. Such a reading brings it into the cache, and leaves the
+// pause only as many changed blocks as can wait in memory.
+func (f *busyFile) canWait(pinned *os.File, othersChurn int64) bool {
+	if f == nil || f.bytes() < smallFile || othersChurn+f.lastChurn > heldMax {
+		return false
+	}
+	file, err := openPinned(pinned)
+	if err != nil {
+		return false
+	}
+	defer release(file)
+	return isCached(file, f.size, f.bytes())
+}
+
 // unsettled is a file that may have changed during a pause without a new ctime.
 type unsettled struct {
 	*view
@@ -84,7 +105,7 @@ func (t *take) settle(p *pass) error {
 		p.unsure = ""
 		for _, u := range p.unsettled {
 			f := u.files[u.inode]
-			err := t.read(u.view, u.item, f.unread, u.size)
+			err := t.read(u.view, u.item, f.unread, u.size, &p.effort)
 			if err != nil && err != io.EOF {
 				return err
 			}
@@ -97,10 +118,10 @@ func (t *take) settle(p *pass) error {
 }
 
 // pin opens a file without reading it. The result is nil if another file has taken its place.
-func (v *view) pin(it item) (*os.File, error) {
-	t := tree{root: v.data}
+func pin(root dir, path string, inode int64) (*os.File, error) {
+	t := tree{root: root}
 	defer t.close()
-	d, name, err := t.parent(it.path)
+	d, name, err := t.parent(path)
 	if err != nil {
 		return nil, unlessGone(err)
 	}
@@ -108,7 +129,7 @@ func (v *view) pin(it item) (*os.File, error) {
 	if err != nil {
 		return nil, unlessGone(err)
 	}
-	if now, err := dir(fd).stat(""); err != nil || now.inode != it.inode || !now.isRegular() {
+	if now, err := dir(fd).stat(""); err != nil || now.inode != inode || !now.isRegular() {
 		dir(fd).close()
 		return nil, err
 	}
@@ -117,7 +138,10 @@ func (v *view) pin(it item) (*os.File, error) {
 
 // adopt gives a file its place in the shadow, unless no pause could ever read it.
 func (t *take) adopt(v *view, it item, file *os.File) (*busyFile, error) {
-	if size := min(it.size, it.allocated); t.timeFor(size) > 2*t.scene.PauseMax {
+	if t.timeFor(it.data()) > 2*t.scene.PauseMax {
+		t.sampleSpeed(file, it.size)
+	}
+	if size := it.data(); t.timeFor(size) > 2*t.scene.PauseMax {
 		tooLarge := tooLargeFile{inodeOf{v.source.Path, it.inode}, v.wholePath(it.path), size}
 		if time.Now().Before(t.tooLarge[tooLarge.inodeOf].until) {
 			return nil, tooLarge
@@ -133,7 +157,7 @@ func (t *take) adopt(v *view, it item, file *os.File) (*busyFile, error) {
 	if err := v.store.unlink(nameOf(it.inode)); err != nil {
 		return nil, err
 	}
-	f := &busyFile{path: it.path, sums: map[int64]uint64{}, pass: t.serial, doubted: true}
+	f := &busyFile{path: it.path, sums: newSums(), pass: t.serial, doubted: true}
 	v.files[it.inode] = f
 	return f, nil
 }
@@ -153,49 +177,57 @@ func (t *take) admit(v *view, path string, bytes int64) error {
 	return fmt.Errorf(noRoomText, quote(path), err)
 }
 
-// read compares a part of a file, and patches the shadow. During a pause, the patches wait in memory.
-func (t *take) read(v *view, it item, from, to int64) error {
+// read compares a part of a file, and patches the shadow. During a pause, the changed blocks wait in memory.
+func (t *take) read(v *view, it item, from, to int64, total *effort) error {
 	f := v.files[it.inode]
 	c, err := openContent(t.ctx, f.later, from, t.scene.InProcess)
 	if err != nil {
 		return about(v.wholePath(it.path), err)
 	}
 	defer release(c)
+	r := reading{key: ownKey, sums: f.sums, reader: t.reader, advance: t.step, changed: f.noteChange}
+	isPaused := !t.deadline.IsZero()
+	if isPaused {
+		r.urgent = true
+		r.out = &f.held
+		r.wrote = func(bytes int64) error { return t.hold(v, it.inode, bytes) }
+	} else {
+		out, err := v.openShadow(it.inode)
+		if err != nil {
+			return err
+		}
+		defer release(out)
+		r.out = out
+		r.wrote = func(bytes int64) error { return t.pace(v, out, bytes) }
+	}
 	before := f.bytes()
 	f.changed = false
-	r := reading{busyFile: f, buffer: t.buffer, advance: t.step}
-	var broken error
-	r.put = func(p patch) error {
-		f.held = append(f.held, patch{p.at, bytes.Clone(p.data)})
-		t.held += int64(len(p.data))
-		if t.held > heldMax || t.deadline.IsZero() && t.held > 4*piece {
-			broken = t.flush(v, it.inode, false)
-		}
-		return broken
-	}
 	err = r.compare(c, from, to)
+	total.add(r.effort)
 	if to == it.size {
+		if err != nil && to < f.size && to%block != 0 { // the sum of that block may describe only its begin
+			f.sums.set(to/block, unknownSum)
+		}
 		if err != nil { // blocks up to this size may have sums now
 			to = max(to, f.size)
 		}
 		f.resize(to)
 	}
 	v.bytes += f.bytes() - before
-	if r.bytes > 8<<20 {
-		t.speed = float64(r.bytes) / r.took.Seconds()
+	f.isDirty = true
+	isCutShort := err == io.EOF || err == errPauseOver || errors.Is(err, context.Cause(t.ctx))
+	if err != nil && !isCutShort {
+		v.forget(it.inode) // its sums may no longer describe it
+		return explainReading(v.wholePath(it.path), err)
 	}
-	if broken == nil && t.deadline.IsZero() {
-		broken = t.flush(v, it.inode, true)
-	}
-	if broken != nil {
-		v.forget(it.inode) // its sums no longer describe it
-		return broken
-	}
-	f.isDirty = !t.deadline.IsZero()
-	if err == io.EOF || err == errPauseOver {
+	if isPaused {
 		return err
 	}
-	return about(v.wholePath(it.path), err)
+	if broken := v.flush(it.inode); broken != nil {
+		v.forget(it.inode)
+		return broken
+	}
+	return err
 }
 
 // readRest compares the parts of large files that the pass has left out. It returns a file that has changed there.
@@ -205,7 +237,7 @@ func (t *take) readRest(v *view) (missed string, _ error) {
 		if f == nil || f.unread == 0 {
 			continue
 		}
-		err := t.read(v, it, 0, f.unread)
+		err := t.read(v, it, 0, f.unread, &effort{})
 		if err != nil && err != io.EOF {
 			return "", err
 		}
@@ -224,7 +256,7 @@ func (t *take) flushAll() (err error) {
 			if !f.isDirty {
 				continue
 			}
-			if failure := t.flush(v, inode, true); failure != nil {
+			if failure := v.flush(inode); failure != nil {
 				v.forget(inode)
 				err = failure
 			}
@@ -234,40 +266,65 @@ func (t *take) flushAll() (err error) {
 	return err
 }
 
-// flush writes the patches of a file. At the end of a reading, it also sets the size.
-func (t *take) flush(v *view, inode int64, isEnd bool) error {
-	const syncEvery = 8 << 20 // bytes; otherwise the next sync of a voter would wait for all of them
+// hold limits the blocks that wait in memory.
+func (t *take) hold(v *view, inode int64, bytes int64) error {
+	t.held += bytes
+	if t.held <= heldMax {
+		return nil
+	}
 	f := v.files[inode]
-	_ = unix.Fchmodat(int(v.store), nameOf(inode), 0o600, 0) // it may be new, or have the app's mode
-	fd, err := v.store.open(nameOf(inode), unix.O_WRONLY|unix.O_CREAT)
+	t.held -= int64(len(f.held)) * block
+	out, err := v.openShadow(inode)
 	if err != nil {
-		return orFull(err)
+		return err
 	}
-	out := os.NewFile(uintptr(fd), "the shadow")
 	defer release(out)
-	for _, p := range f.held {
-		if _, err := out.WriteAt(p.data, p.at); err != nil {
-			return orFull(err)
-		}
-		t.held -= int64(len(p.data))
-		t.unsynced += int64(len(p.data))
+	return f.held.writeTo(out)
+}
+
+func (s *shadow) openShadow(inode int64) (*os.File, error) {
+	_ = unix.Fchmodat(int(s.store), nameOf(inode), 0o600, 0) // it may be new, or have the app's mode
+	fd, err := s.store.open(nameOf(inode), unix.O_WRONLY|unix.O_CREAT)
+	if err != nil {
+		return nil, orFull(err)
 	}
-	f.held = nil
-	if isEnd {
-		f.isDirty = false
-		return out.Truncate(f.size)
+	return os.NewFile(uintptr(fd), "the shadow"), nil
+}
+
+// flush ends a reading. It writes the held blocks, and sets the size.
+func (s *shadow) flush(inode int64) error {
+	f := s.files[inode]
+	out, err := s.openShadow(inode)
+	if err != nil {
+		return err
 	}
-	if t.unsynced < syncEvery || !t.deadline.IsZero() {
+	defer release(out)
+	if err := f.held.writeTo(out); err != nil {
+		return err
+	}
+	f.isDirty = false
+	return out.Truncate(f.size)
+}
+
+// pace follows the writes to a shadow while the app runs.
+func (t *take) pace(v *view, out *os.File, bytes int64) error {
+	const syncEvery = 8 << 20 // bytes; otherwise the next sync of a voter would wait for all of them
+	t.unsynced += bytes
+	if t.unsynced < syncEvery {
 		return nil
 	}
 	t.unsynced = 0
 	// Only this call learns of a failed write, after which the shadow may differ from its sums.
-	err = unix.SyncFileRange(fd, 0, 0, unix.SYNC_FILE_RANGE_WAIT_BEFORE|unix.SYNC_FILE_RANGE_WRITE)
+	err := unix.SyncFileRange(int(out.Fd()), 0, 0, unix.SYNC_FILE_RANGE_WAIT_BEFORE|unix.SYNC_FILE_RANGE_WRITE)
 	if err != nil && !errors.Is(err, errors.ErrUnsupported) {
 		return orFull(err)
 	}
-	if err := roomOf(v.store).admit(amount{bytes: 1}); err != nil {
-		return fmt.Errorf(noRoomText, quote(v.source.Path), err)
+	return roomOf(v.store).admit(amount{bytes: 1})
+}
+
+func explainReading(path string, err error) error {
+	if errors.Is(err, ErrFull) {
+		return fmt.Errorf(noRoomText, quote(path), err)
 	}
-	return nil
+	return about(path, err)
 }

@@ -22,7 +22,8 @@ type Scene struct {
 	Sources         []Source
 	App             App
 	Every, PauseMax time.Duration
-	InProcess       bool // a part of the app runs in this process, and would lose its locks on each file that is closed here
+	InProcess       bool       // a part of the app runs in this process, and would lose its locks on each file that is closed here
+	Fragile         policy.App // a member that runs on during a pause, because pauses have ended it
 }
 
 // CameraSettings are what a Camera needs. All fields are required.
@@ -44,6 +45,7 @@ type Verdict struct {
 	Why   string          `json:"why,omitempty"`   // why not, with the way out
 	Age   policy.Duration `json:"age,omitempty"`   // of an instant that was taken for another standby
 	Pause policy.Duration `json:"pause,omitempty"` // how long the app has stood still for the last instant that needed that
+	Tight string          `json:"tight,omitempty"` // the pauses use most of their time; with the way out
 }
 
 // Blurred is the error of a Fetch that has got no instant.

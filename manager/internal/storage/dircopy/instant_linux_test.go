@@ -280,8 +280,8 @@ func TestAWriterOutsideTheApp(t *testing.T) {
 	for range 2 {
 		p.expectBlur("a program outside the app writes to", `/db"`, "the same group")
 	}
-	if app.pauses.Load() != 2 {
-		t.Errorf("%d pauses, although two have shown that none can succeed", app.pauses.Load())
+	if app.pauses.Load() != 1 {
+		t.Errorf("%d pauses, although the first has shown that none can succeed", app.pauses.Load())
 	}
 	app.refusal = errors.New("it is written in Go")
 	p.expectBlur(`/db" keeps changing, and the app can't be paused: it is written in Go`)
@@ -414,9 +414,7 @@ func TestStandbysShareAnInstant(t *testing.T) {
 		n++
 		_, _ = db.WriteAt(number(n), 0)
 	})
-	c := *b
-	c.keeper, c.target = NewKeeper("web", b.base+"/state-c"), b.base+"/c/data"
-	c.request.Targets = []Target{{Path: c.target}}
+	c := b.secondStandby()
 	b.request.Wish, c.request.Wish = &Wish{}, &Wish{}
 	at := b.copy().Verdict.At
 	if c.copy().Verdict.At != at || c.numberAt("db", 0) != b.numberAt("db", 0) || app.pauses.Load() != 1 {

@@ -33,10 +33,10 @@ type Keeper struct {
 	busy     chan struct{} // full while a call works; on a hanging disk, that outlasts the call
 	noting   sync.Mutex    // for NoteLeftOut
 
-	fetched   *Fetched // what Commit may still use
-	committed []change // since the last Tidy
-	behind    []behind // the same
-	clean     bool     // there is nothing to tidy
+	fetched   *Fetched          // what Commit may still use
+	committed []change          // since the last Tidy
+	clean     bool              // there is nothing to tidy
+	ledgers   map[string]ledger // by the path of the target
 
 	patience  time.Duration
 	spareLife time.Duration
@@ -46,7 +46,7 @@ type Keeper struct {
 // NewKeeper does no I/O. stateDir is a directory for this keeper alone, which it makes when it needs it.
 func NewKeeper(app policy.App, stateDir string) *Keeper {
 	return &Keeper{
-		app: app, stateDir: stateDir, busy: make(chan struct{}, 1),
+		app: app, stateDir: stateDir, busy: make(chan struct{}, 1), ledgers: map[string]ledger{},
 		patience: patience, spareLife: spareLife, interrupt: func() error { return nil }, OnAside: func() {},
 	}
 }
@@ -127,11 +127,7 @@ func (k *Keeper) Tidy(ctx context.Context) error {
 		if err := k.recover(); err != nil {
 			return err
 		}
-		if err := k.tidy(ctx, true); err != nil {
-			return err
-		}
-		k.catchUp(ctx)
-		return nil
+		return k.tidy(ctx, true)
 	})
 }
 
@@ -156,7 +152,6 @@ func (k *Keeper) Settle(ctx context.Context) error {
 			return err
 		}
 		k.committed = nil // their records are of no more use
-		k.behind = nil
 		if err := k.tidy(ctx, false); err != nil {
 			return err
 		}
@@ -181,6 +176,9 @@ func (k *Keeper) Settle(ctx context.Context) error {
 
 func (k *Keeper) tidy(ctx context.Context, keepSpares bool) error {
 	k.fetched = nil
+	if !keepSpares {
+		clear(k.ledgers)
+	}
 	if k.clean && keepSpares {
 		return nil
 	}
@@ -204,6 +202,11 @@ func (k *Keeper) tidyTarget(ctx context.Context, path string, keepSpares bool) e
 	if i := slices.IndexFunc(k.committed, func(c change) bool { return c.Path == path }); i >= 0 {
 		done = k.committed[i]
 	}
+	if !done.Files {
+		s.ledger.check(&s.target)
+	}
+	spares := tree{root: noDir}
+	defer spares.close()
 	for _, inside := range []bool{false, true} {
 		err := s.findWork(inside, false)
 		if isGone(err) || errors.Is(err, os.ErrPermission) {
@@ -220,7 +223,11 @@ func (k *Keeper) tidyTarget(ctx context.Context, path string, keepSpares bool) e
 		if err := s.clearWork(ctx); err != nil {
 			return err
 		}
+		if root, err := s.hold(s.work.sub(spareName)); err == nil {
+			spares.root = root
+		}
 	}
+	s.ledger.settle(&s.target, &spares, done.Files, k.spareLife)
 	if !done.Files {
 		return nil
 	}
@@ -242,26 +249,11 @@ func (k *Keeper) sortSpares(ctx context.Context, s *site, done change) error {
 		return errNoSpare
 	}
 	if done.Files && done.Inside == s.inside {
-		paths, err := s.saveReplaced(ctx)
-		if err != nil {
+		if err := s.saveReplaced(ctx); err != nil {
 			return err
-		}
-		if len(paths) > 0 && !done.IsLast { // a start would have to wait for that
-			k.behind = append(k.behind, behind{done, paths})
 		}
 	}
 	return s.pruneSpares(ctx, k.spareLife)
-}
-
-// catchUp ignores errors. A spare that stays behind costs only traffic.
-func (k *Keeper) catchUp(ctx context.Context) {
-	for _, b := range k.behind {
-		if s, err := k.openSite(b.Path, nil); err == nil {
-			_ = s.catchUp(ctx, b)
-			s.close()
-		}
-	}
-	k.behind = nil
 }
 
 // completeRecord notes the ctimes that the commit and the tidying have caused. Otherwise the next copy compares these files.

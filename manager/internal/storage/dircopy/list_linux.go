@@ -162,16 +162,16 @@ func decode(from io.Reader) producer {
 	}
 }
 
-// reader lets several lists be read side by side. Call stop.
-type reader struct {
+// listReader lets several lists be read side by side. Call stop.
+type listReader struct {
 	head entry // its path is empty at the end, and after an error
 	err  error
 	next func() (entry, bool)
 	stop func()
 }
 
-func read(produce producer) *reader {
-	r := &reader{}
+func read(produce producer) *listReader {
+	r := &listReader{}
 	r.next, r.stop = iter.Pull(func(yield func(entry) bool) {
 		r.err = produce(func(e entry) error {
 			if !yield(e) {
@@ -184,14 +184,14 @@ func read(produce producer) *reader {
 	return r
 }
 
-func (r *reader) pop() entry {
+func (r *listReader) pop() entry {
 	e := r.head
 	r.head, _ = r.next()
 	return e
 }
 
 // take skips to a path, and returns its entry, which is empty if the list lacks it.
-func (r *reader) take(path string) entry {
+func (r *listReader) take(path string) entry {
 	for before(r.head.path, path) {
 		r.pop()
 	}

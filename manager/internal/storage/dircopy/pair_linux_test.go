@@ -1,6 +1,7 @@
 package dircopy
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -27,12 +28,18 @@ import (
 
 const stampName = appdata.FilePrefix + "web"
 
+func TestMain(m *testing.M) {
+	Main()
+	os.Exit(m.Run())
+}
+
 // pair is a holder and a standby. Scripts know their directories as $S and $T.
 type pair struct {
 	testing.TB
 	base, source, target string
 	keeper               *Keeper
-	camera               *Camera
+	camera               *Camera   // nil: the copies wish no instants
+	blindCamera          *Camera   // serves them then
 	calmAt               time.Time // see calm
 	sources              []Source
 	request              Request
@@ -46,7 +53,7 @@ func newPair(t testing.TB) *pair {
 	if err := Check(); err != nil {
 		t.Skip(err)
 	}
-	p := &pair{TB: t, base: t.TempDir()}
+	p := &pair{TB: t, base: t.TempDir(), blindCamera: NewCamera(CameraSettings{})}
 	p.source, p.target = p.base+"/a/my %HOME% [data]", p.base+"/b/my %HOME% [data]"
 	p.sources, p.request.Targets = []Source{{Path: p.source}}, []Target{{Path: p.target}}
 	p.restart()
@@ -121,7 +128,7 @@ func (p *pair) fetch() (*Fetched, error) {
 	defer release(near)
 	go func(sources []Source) {
 		defer release(far)
-		if serve(ctx, far, sources, p.camera, search) == nil {
+		if serve(ctx, far, sources, cmp.Or(p.camera, p.blindCamera), search) == nil {
 			_, _ = io.WriteString(far, "trailer")
 		}
 	}(p.sources)

@@ -21,7 +21,7 @@ func TestNoProcessStaysStoppedAfterAPause(t *testing.T) {
 	cmd.Dir = p.source
 	script, err := start(ctx, cmd)
 	p.must(err)
-	p.must(guardDisk(ctx, d, script, false))
+	p.must(guardDisk(ctx, d, script))
 	<-script.done
 	p.must(script.err)
 }

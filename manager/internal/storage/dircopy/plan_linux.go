@@ -105,6 +105,7 @@ func (f *fetch) makePlan(plan func(listing producer, add func(entry) error) erro
 	}
 	s, err := f.receiveSummary()
 	f.stirred, f.change.TopTime = s.Stirred, s.TopTime
+	f.mayPatch = copy(f.key[:], s.Key) == len(f.key)
 	return err
 }
 
@@ -305,11 +306,15 @@ func (f *fetch) wouldBeLost(e entry) bool {
 	case e.ours.sameFile(e.staged) && e.staged.is(linked): // rsync has found them equal
 		return false
 	}
-	ours, err := f.files.identify(&f.target, e.path, e.ours)
+	var known account
+	if a := f.ledger[e.path]; a != nil {
+		known = *a
+	}
+	ours, err := f.identify(&f.target, e.path, e.ours, known.target)
 	if err != nil {
 		return true
 	}
-	staged, err := f.files.identify(&f.stage, e.path, e.staged)
+	staged, err := f.identify(&f.stage, e.path, e.staged, known.staged)
 	return err != nil || ours != staged
 }
 

@@ -119,14 +119,6 @@ func (p *process) activity() string {
 	return strings.Join(all, "")
 }
 
-// written returns the bytes that the processes have left for the disk to write.
-func (p *process) written() (bytes int64) {
-	for _, pid := range p.family() {
-		bytes += procinfo.Written(pid)
-	}
-	return bytes
-}
-
 // shortLine makes a text fit for a status. It keeps the end, where the cause is.
 func shortLine(text string) string {
 	line := []rune(strings.Join(strings.FieldsFunc(text, unicode.IsControl), " "))

@@ -2,6 +2,7 @@ package dircopy
 
 import (
 	"encoding/binary"
+	"errors"
 	"flag"
 	"fmt"
 	"io/fs"
@@ -71,8 +72,7 @@ func (v vandal) change() {
 		func() error { return unix.Mkfifo(v.newName(), 0o644) },
 		func() error { return os.Link(file, v.newName()) },
 		func() error { return os.Truncate(file, v.Int64N(100_000)) },
-		func() error { return v.changeLargeFile() },
-		func() error { return v.changeLargeFile() },
+		v.changeLargeFile, v.changeLargeFile, v.changeLargeFile, v.changeLargeFile, v.changeLargeFile,
 		func() error { return v.rewriteInSecret(file) },
 		func() error { return unix.Rename(anything, v.newName()) },
 		func() error { return v.unlessRoot(anything, os.RemoveAll) },
@@ -98,9 +98,9 @@ func writeRegular(path string, text []byte) error {
 	return os.WriteFile(path, text, 0o644)
 }
 
-// changeLargeFile gives the copy a reason for a spare.
+// changeLargeFile gives the copy a reason for a patch.
 func (v vandal) changeLargeFile() error {
-	path := v.root + "/large"
+	path := v.root + pick(v, "/large", "/large", "/sparse")
 	info, err := os.Lstat(path)
 	if err != nil || info.Size() < spareMin {
 		return writeRegular(path, v.text(spareMin+50_000))
@@ -110,8 +110,26 @@ func (v vandal) changeLargeFile() error {
 		return err
 	}
 	defer release(f)
-	_, err = f.WriteAt(v.text(5000), v.Int64N(info.Size()))
-	return err
+	at := pick(v, v.Int64N(info.Size()), v.Int64N(info.Size())/block*block, info.Size())
+	length := pick(v, 1, 5000, block, 100_000)
+	size := spareMin + pick(v, v.Int64N(100_000), 3*block)
+	if strings.HasSuffix(path, "sparse") {
+		size += v.Int64N(3 * holesMin)
+	}
+	write := func(data []byte) error {
+		_, err := f.WriteAt(data, at)
+		return err
+	}
+	return pick(v,
+		func() error { return write(v.text(length)) },
+		func() error { return write(v.text(length)) },
+		func() error { return errors.Join(write(v.text(length)), os.Chtimes(path, time.Time{}, info.ModTime())) },
+		func() error { return write(make([]byte, length)) },
+		func() error {
+			return unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, at, int64(length))
+		},
+		func() error { return f.Truncate(size) },
+	)()
 }
 
 func (v vandal) unlessRoot(path string, do func(string) error) error {
@@ -169,6 +187,9 @@ func TestRandomChanges(t *testing.T) {
 								time.Sleep(3 * tick)
 							}
 							old := p.describe(p.target)
+							if random.IntN(4) == 0 { // this copy is cut before its commit
+								p.fetched()
+							}
 							f := p.fetched()
 							if f.Blur != "" {
 								t.Error(f.Blur)

@@ -31,6 +31,8 @@ const (
 	sampleSize  = 4 << 10
 )
 
+var hashSeed = maphash.MakeSeed()
+
 // Search looks for the databases in some data, and remembers its busy files from one call to the next.
 // The zero value is ready. Only one method may run at a time, and each may hang.
 type Search struct {

@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/policy/appdata"
-
 	"github.com/regent/regent/policy/appdata/pace"
 )
 
@@ -84,7 +84,7 @@ func orFull(err error) error {
 }
 
 // guardDisk returns when rsync has ended, or must end. It pauses rsync while the disk is behind.
-func guardDisk(ctx context.Context, d dir, p *process, inPlace bool) (err error) {
+func guardDisk(ctx context.Context, d dir, p *process) (err error) {
 	ticker := time.NewTicker(3 * time.Millisecond) // on a fast or busy machine, rsync may write several portions before it pauses
 	defer ticker.Stop()
 	var syncing chan error
@@ -97,7 +97,6 @@ func guardDisk(ctx context.Context, d dir, p *process, inPlace bool) (err error)
 	first := roomOf(d)
 	free, began, hasPaused := first.free, time.Now(), false
 	var disk pace.Disk
-	var written int64
 	for {
 		select {
 		case <-ctx.Done():
@@ -113,13 +112,7 @@ func guardDisk(ctx context.Context, d dir, p *process, inPlace bool) (err error)
 		case <-ticker.C:
 		}
 		now := roomOf(d).free
-		wrote := max(free.bytes-now.bytes, 0)
-		if inPlace { // such a write takes no room
-			total := p.written()
-			wrote = max(wrote, total-written)
-			written = total
-		}
-		disk.Wrote(wrote)
+		disk.Wrote(max(free.bytes-now.bytes, 0))
 		free = now
 		if err := first.admit(first.usedUntil(free)); err != nil {
 			return err
@@ -135,6 +128,34 @@ func guardDisk(ctx context.Context, d dir, p *process, inPlace bool) (err error)
 			p.signal(unix.SIGCONT)
 		}
 	}
+}
+
+// pacer does for the writes of a patch what guardDisk does for rsync. The zero value is ready.
+type pacer struct {
+	disk  pace.Disk
+	began time.Time
+	first room
+}
+
+func (p *pacer) wrote(ctx context.Context, d dir, bytes int64) error {
+	if p.began.IsZero() {
+		p.began = time.Now()
+		p.first = roomOf(d)
+	}
+	p.disk.Wrote(bytes)
+	for !p.disk.BeginsSync(time.Since(p.began)) {
+		if !p.disk.Pauses() {
+			return nil
+		}
+		if !async.Sleep(ctx, tick) {
+			return context.Cause(ctx)
+		}
+	}
+	if err := unix.Syncfs(int(d)); err != nil {
+		return err
+	}
+	p.disk.Synced(time.Since(p.began))
+	return p.first.admit(p.first.usedUntil(roomOf(d).free))
 }
 
 // unsynced collects the paths of changed files and directories.

@@ -72,7 +72,7 @@ read only = yes
 munge symlinks = no
 numeric ids = no
 refuse options = * !links !perms !times !owner !group !D !devices !specials !hard-links !acls !xattrs !sparse !dirs !relative ` +
-		`!files-from !from0 !checksum !ignore-times !ignore-missing-args !numeric-ids !inplace !partial !compress !modify-window !no-r
+		`!files-from !from0 !checksum !ignore-times !ignore-missing-args !numeric-ids !inplace !partial !compress !modify-window !no-r !size-only !append
 `
 	if s.TopOnly {
 		config += "exclude = /*\n"

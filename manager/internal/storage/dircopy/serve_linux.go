@@ -50,12 +50,13 @@ func reportProgress(ctx context.Context, t *talk) {
 func answerAll(t *talk, sources []Source, camera *Camera) error {
 	var taken *instant
 	defer func() { taken.release() }()
+	defer t.reader.close()
 	for {
 		kind, body, err := t.receive()
 		if err != nil || kind == byeFrame {
 			return err
 		}
-		if kind == instantFrame && taken == nil && camera != nil {
+		if kind == instantFrame && taken == nil {
 			if taken, err = answerWish(t, body, sources, camera); err != nil {
 				return err
 			}
@@ -74,6 +75,7 @@ func answerAll(t *talk, sources []Source, camera *Camera) error {
 		if q.Instant && (taken == nil || taken.At == 0) {
 			return errBadFrame
 		}
+		t.reader.isLast = q.Last
 		if err := sources[q.Source].answer(t, kind, q, taken, camera); err != nil {
 			return err
 		}
@@ -134,11 +136,13 @@ func (s Source) answer(t *talk, kind frameKind, q question, taken *instant, came
 	case kind == listFrame && isInstant:
 		return s.sendListing(t, root, q.known, taken.lists[s.Path])
 	case kind == listFrame:
-		return s.sendList(t, root, q, summary{TopTime: info.ModTime().UnixNano()})
+		return s.sendList(t, root, q, summary{TopTime: info.ModTime().UnixNano(), Key: ownKey[:]})
 	case kind == rsyncFrame && isInstant:
 		return s.sendShadow(t, taken.shadows.of[s.Path])
 	case kind == rsyncFrame:
 		return s.runDaemon(t, file, last)
+	case kind == patchFrame:
+		return s.sendPatch(t, root, q, taken, camera)
 	case kind == checkFrame && q.Instant:
 		return s.check(t, root, camera)
 	}
@@ -155,7 +159,7 @@ func (s Source) sendListing(t *talk, root dir, k known, list *listing) error {
 	if err := t.send(endFrame, nil); err != nil {
 		return err
 	}
-	return sendJSON(t, summaryFrame, summary{TopTime: list.topTime})
+	return sendJSON(t, summaryFrame, summary{TopTime: list.topTime, Key: ownKey[:]})
 }
 
 func (s Source) sendShadow(t *talk, from *shadow) error {
@@ -203,7 +207,7 @@ func (s Source) sendList(t *talk, root dir, q question, result summary) error {
 		if err := add(entry{path: top, theirs: v}); err != nil || s.TopOnly {
 			return err
 		}
-		result.Stirred, err = s.listFiles(t, root, q.Last, add)
+		result.Stirred, err = s.listFiles(t, root, q, add)
 		return err
 	}
 	if err := encode(&stream{talk: t}, q.shorten(list)); err != nil {
@@ -215,18 +219,25 @@ func (s Source) sendList(t *talk, root dir, q question, result summary) error {
 	return sendJSON(t, summaryFrame, result)
 }
 
-func (s Source) listFiles(t *talk, root dir, last bool, add func(entry) error) (stirred bool, err error) {
+func (s Source) listFiles(t *talk, root dir, q question, add func(entry) error) (stirred bool, err error) {
 	mapped := t.search.recent()
 	files := scanner{advance: t.advance}
 	var forYoung, forAll budget
-	if last { // only then, because a running Go app loses its locks on each file that this process closes
+	if q.Last { // only then, because a running Go app loses its locks on each file that this process closes
 		forYoung, forAll = youngBudget, sumBudget(root)
 	}
+	// Only an instant looks for direct I/O, and only root sees all mappings.
+	mayMissWrites := s.NoInstants || os.Geteuid() != 0
 	began := time.Now()
 	return walk(root, skipping(s.Except), func(f found) error {
 		f.traits |= mapped.doubts(f, began)
 		young := f.ctime > began.UnixNano()-int64(youngAge)
-		if young && forYoung.spend(f.version) || forAll.spend(f.version) {
+		isPatched := q.Patches && f.mayBePatched() // the sums of its blocks say the same, and more
+		switch {
+		case isPatched && (young && mayMissWrites && forYoung.spend(f.data()) || forAll.spend(f.data())):
+			f.traits |= restless
+		case isPatched || !f.isRegular() || f.holes() > holesMax:
+		case young && forYoung.spend(f.size) || forAll.spend(f.size):
 			f.sum, _ = files.sum(f.in, f.name) // a wrong sum leaves the file and its error to rsync
 		}
 		if err := t.advance(); err != nil {

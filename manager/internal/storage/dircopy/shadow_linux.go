@@ -36,6 +36,8 @@ type shadows struct {
 	users   atomic.Int64       // the camera, and each standby
 	expires time.Time
 
+	isDamaged atomic.Bool // a block is not what its sum says
+
 	mu   sync.Mutex    // keeps the guard away from the removal
 	gone chan struct{} // is closed then
 }
@@ -72,7 +74,7 @@ func (all *shadows) fit(scene Scene) bool {
 			return false
 		}
 	}
-	return len(all.of) == len(scene.Sources)
+	return len(all.of) == len(scene.Sources) && !all.isDamaged.Load()
 }
 
 // yieldRoom empties the shadows if the app has taken a part of the disk's reserve. A standby that reads them gets no instant.
@@ -263,6 +265,8 @@ func (v *view) prune(every time.Duration) {
 		}
 	}
 	for inode, f := range v.files {
+		f.lastChurn = f.churn
+		f.churn = 0
 		keepFor := retention(every)
 		switch {
 		case f.size > largeFile && !f.rewritten:

@@ -47,6 +47,7 @@ type site struct {
 	lists
 	workName string
 	target   tree
+	ledger   ledger
 
 	// These are set by openWork.
 	inside              bool
@@ -63,7 +64,10 @@ func (k *Keeper) openSite(path string, b *builder) (*site, error) {
 		return nil, err
 	}
 	name := appdata.FilePrefix + string(k.app) + ".copy-" + digest(path)
-	return &site{lists: k.listsOf(path), workName: name, target: tree{root: root}, work: noDir, opened: []dir{root}}, nil
+	if k.ledgers[path] == nil {
+		k.ledgers[path] = ledger{}
+	}
+	return &site{lists: k.listsOf(path), ledger: k.ledgers[path], workName: name, target: tree{root: root}, work: noDir, opened: []dir{root}}, nil
 }
 
 func (s *site) closeTrees() {

@@ -1,7 +1,7 @@
 package dircopy
 
-// How do files get into the stage? rsync is never asked for a file that is there already, except for a spare. So it never
-// changes a file that the stage shares with the target.
+// How do files get into the stage? rsync is never asked for a file that is there already, except for a patched one. So it
+// never changes a file that the stage shares with the target.
 
 import (
 	"bufio"
@@ -29,17 +29,38 @@ type order struct {
 	holes int64 // bytes
 }
 
+// method is what one run of rsync does with its files.
+type method byte
+
+const (
+	whole    method = iota // it writes them, with the help of the basis
+	compared               // see compare
+	relink                 // the basis has their content
+	finish                 // they are patched, and lack only their attributes
+)
+
+func (m method) options() []string {
+	switch m {
+	case compared:
+		return []string{"--checksum", "--sparse"}
+	case relink:
+		return []string{"--size-only", "--sparse"}
+	case finish:
+		return []string{"--size-only", "--append"} // a file in the data may have grown since, and must not be read again
+	}
+	return []string{"--ignore-times", "--sparse"}
+}
+
 // route is how one run of rsync gets its files.
 type route struct {
-	step       step
+	method     method
 	fromShadow bool
-	inPlace    bool // the files are spares
 }
 
 // The files in the data come first, because they may change. The shadow also has the right attributes for their directories.
 var routes = []route{
-	{step: transfer}, {step: compare}, {step: transfer, inPlace: true},
-	{step: transfer, fromShadow: true}, {step: compare, fromShadow: true}, {step: transfer, fromShadow: true, inPlace: true},
+	{finish, false}, {whole, false}, {compared, false}, {relink, false},
+	{finish, true}, {whole, true}, {compared, true}, {relink, true},
 }
 
 func newOrder(work dir) (*order, error) {
@@ -132,12 +153,14 @@ func (f *fetch) writeOrders(orders map[route]*order, projects *mirror) error {
 			return err
 		}
 		fromShadow := e.theirs.is(shadowed) && f.isInstant
-		if allocated, isStaged := f.stageSpare(e, projects); isStaged {
-			f.blanks[e.path] = true
-			f.lendBasis(e, false) // it becomes the next spare
-			need.bytes += max(min(e.theirs.size, e.theirs.allocated)-allocated, 0)
-			f.meter.expected += e.theirs.size
-			return orders[route{transfer, fromShadow, true}].add(e)
+		if f.mayPatch && e.isWorthPatching(f.ledger[e.path] != nil) {
+			how, err := f.patch(e, projects)
+			if err != nil {
+				return about(e.path, err)
+			}
+			if how != whole {
+				return orders[route{how, fromShadow}].add(e)
+			}
 		}
 		if e.theirs.isRegular() {
 			e.step = f.lendBasis(e, len(spares) > 0)
@@ -152,13 +175,25 @@ func (f *fetch) writeOrders(orders map[route]*order, projects *mirror) error {
 		if e.theirs.is(linked) {
 			counted[e.theirs.inode] = true
 		}
-		return orders[route{e.step, fromShadow, false}].add(e)
+		if e.step == compare {
+			return orders[route{compared, fromShadow}].add(e)
+		}
+		return orders[route{whole, fromShadow}].add(e)
 	})
 	if err != nil {
 		return err
 	}
+	return f.admit(need)
+}
+
+// admit gives up the spares if the room is short.
+func (f *fetch) admit(need amount) error {
 	if roomOf(f.work).admit(need) == nil {
 		return nil
+	}
+	spares, err := f.spare.root.names()
+	if err != nil {
+		return err
 	}
 	for _, name := range spares { // those that this copy uses are in the stage or the basis
 		if err := f.spare.root.removeAll(f.talk.ctx, name); err != nil {
@@ -200,14 +235,14 @@ func (f *fetch) lendBasis(e entry, hasSpares bool) step {
 	return e.step
 }
 
-// link puts a regular file into the basis. If that fails, rsync fetches the whole file.
+// link puts a regular file into the basis, in place of that of an earlier pass. If that fails, rsync fetches the whole file.
 func (f *fetch) link(from *tree, oldPath, path string) {
 	source, oldName, err := from.parent(oldPath)
 	if err != nil {
 		return
 	}
 	basis, name, err := f.basis.parent(path)
-	if err != nil || unix.Linkat(int(source), oldName, int(basis), name, 0) != nil {
+	if err != nil || basis.unlink(name) != nil || unix.Linkat(int(source), oldName, int(basis), name, 0) != nil {
 		return
 	}
 	if v, _ := basis.stat(name); !v.isRegular() {
@@ -218,10 +253,6 @@ func (f *fetch) link(from *tree, oldPath, path string) {
 func (f *fetch) fetchOrder(o *order, r route) error {
 	if o.count == 0 {
 		return nil
-	}
-	method := "--ignore-times"
-	if r.step == compare {
-		method = "--checksum"
 	}
 	if err := o.paths.Flush(); err != nil {
 		return err
@@ -234,14 +265,11 @@ func (f *fetch) fetchOrder(o *order, r route) error {
 		return err
 	}
 	defer release(basis)
-	options := []string{method, "--files-from=-", "--from0", "--ignore-missing-args"}
-	if !r.inPlace { // there, rsync would punch a hole for each few zeros, and so write most blocks of a database
-		options = append(options, "--sparse")
-	}
-	if _, err := basis.Readdirnames(1); err == nil && !r.inPlace {
+	options := append(r.method.options(), "--files-from=-", "--from0", "--ignore-missing-args")
+	if _, err := basis.Readdirnames(1); err == nil && r.method != finish {
 		options = append(options, "--link-dest="+procPath(4))
 	}
-	if o.holes > 4<<20 {
+	if o.holes > holesMin && r.method != finish {
 		options = append(options, "--compress") // rsync sends holes as zeros
 	}
 	cmd := clientCommand(f.stage.root, options...)
@@ -261,7 +289,7 @@ func (f *fetch) runClient(cmd *exec.Cmd, r route) error {
 		urgent:   f.question.Last,
 		connect:  func(socket *os.File) { cmd.ExtraFiles = append([]*os.File{socket}, cmd.ExtraFiles...) },
 		received: f.meter.add,
-		guard:    func(ctx context.Context, p *process) error { return guardDisk(ctx, f.work, p, r.inPlace) },
+		guard:    func(ctx context.Context, p *process) error { return guardDisk(ctx, f.work, p) },
 	}.run(f.talk)
 	return cmp.Or(broken, failed)
 }
@@ -282,11 +310,22 @@ func (f *fetch) noteArrival(e *entry) (err error) {
 	if err != nil {
 		return err
 	}
-	if f.blanks[e.path] && staged.mtime == blankTime(e.theirs) { // rsync has not found the file
+	if f.blanks[e.path] && staged.mtime == blankTime(e.theirs) { // rsync has not found the file, or a shorter one
 		if err := f.stage.remove(e.path); err != nil {
 			return err
 		}
+		delete(f.ledger, e.path)
 		staged = version{}
+	} else if f.blanks[e.path] {
+		isCut, err := f.cutBack(*e, staged)
+		if err != nil {
+			return err
+		}
+		if isCut {
+			e.theirs.traits |= fresh
+			f.differs = quote(e.path)
+			staged, _ = f.stage.stat(e.path) // then it counts as vanished
+		}
 	}
 	if staged.kind() != e.theirs.kind() && wanted {
 		f.differs = quote(e.path)
@@ -311,6 +350,7 @@ func (f *fetch) noteArrival(e *entry) (err error) {
 	if staged.size < e.theirs.size {
 		f.stirred = true // the app may have rotated it
 	}
+	f.ledger.noteFinished(e.path, staged, &f.target)
 	e.step, e.staged = place, staged
 	e.engine = engineOf(found{staged, d, name, e.path}, readHeader)
 	if staged.isDir() || staged.isRegular() {

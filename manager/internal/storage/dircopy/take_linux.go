@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"time"
@@ -17,7 +16,6 @@ import (
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/host/procinfo"
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/policy/appdata"
 )
 
 const (
@@ -37,24 +35,13 @@ const (
 	eagerFor = 10 * time.Minute
 	// A file that never rests must not be copied into the shadow again and again. The wait doubles up to this time.
 	tooLargeMax = time.Hour
-	// scatteredFor is how long no pause begins after two have missed a change, if a pause can't list all directories.
+	// scatteredFor is how long the pauses list all directories after one has missed a change.
 	scatteredFor = time.Minute
+	// While no pause can succeed, reading in the hope of one takes a twentieth of the time. It begins again after this time.
+	hopelessMax = 5 * time.Minute
 )
 
-// No text advises copy_except. A file that keeps changing is most likely a part of a database, even if it looks like a log.
-const (
-	tooLargeText  = "%s keeps changing, and its %s can't be read within the pause. Raise copy_pause"
-	outsiderText  = "a program outside the app writes to %s. Make it an app of the same group, with the key with"
-	noPauseText   = "%s keeps changing, and the app can't be paused: %v. Let the app write less often"
-	scatteredText = "files such as %s change in too many directories to be listed within the pause. Raise copy_pause"
-	slowText      = "%s keeps changing, and the pause has ended too soon. Raise copy_pause"
-	noRoomText    = "%s is busy, and the owner has %v. Free some space there"
-)
-
-var (
-	errPauseOver = errors.New("the pause is over")
-	errFlooded   = errors.New("too many files are new")
-)
+var errFlooded = errors.New("too many files are new")
 
 // take is the work for one instant. It has the camera's turn.
 type take struct {
@@ -68,13 +55,15 @@ type take struct {
 	stood        time.Duration
 	pausedMisses int
 	hasWaited    bool // see awaitEbb
+	hasHoped     bool // a pass has read all files
+	isIdle       bool // the last pause has found no change
 
 	views  []*view
 	passes int
 	misses int             // how many walks have found a change that their scan had not covered
 	direct map[uint64]bool // the inodes that the app has open with O_DIRECT
 	inside map[int]bool    // the processes of the app
-	buffer []byte
+	reader *reader
 
 	deadline time.Time // of the pause; zero: the app runs
 	held     int64     // bytes
@@ -83,12 +72,23 @@ type take struct {
 
 // pass is the result of one pass.
 type pass struct {
-	began     time.Time
-	moving    []string // whole paths that have changed during it
-	unsure    string   // a file that has changed since the pass before, and may have gone on without a new ctime
-	hasNew    bool     // it has met a file for the first time
-	scanTime  time.Duration
-	unsettled []unsettled
+	began      time.Time
+	moving     []string // whole paths that have changed during it
+	unsure     string   // a file that has changed since the pass before, and may have gone on without a new ctime
+	hasNew     bool     // it has met a file for the first time
+	scanTime   time.Duration
+	unsettled  []unsettled
+	effort     effort
+	hasChanges bool // a reading has found other content
+
+	defers   bool  // see mayDefer
+	deferred int64 // the bytes that will likely have changed in the files that it has left to a pause
+}
+
+// miss is a file that has changed outside a pass. The zero value is none.
+type miss struct {
+	path        string
+	isRewritten bool // the pass has read only its end
 }
 
 func (p pass) isStill() bool { return len(p.moving) == 0 && p.unsure == "" }
@@ -109,6 +109,7 @@ func (t *take) run(result *instant) error {
 		if t.stood > 0 {
 			t.lastPause = t.stood
 		}
+		t.wasRestless = result.At == 0 || t.stood > 0 && !t.isIdle
 	}()
 	t.begin(t.search.recent())
 	var setback error
@@ -116,7 +117,7 @@ func (t *take) run(result *instant) error {
 		isFirst := t.passes == 0
 		t.prepare()
 		live, err := t.pass()
-		missed := ""
+		var missed miss
 		if err == nil && (live.isStill() || isFirst) { // the first walk finds the busy directories
 			missed, err = t.finish(live, result)
 		}
@@ -127,12 +128,12 @@ func (t *take) run(result *instant) error {
 		if err != nil || result.At != 0 {
 			return err
 		}
-		isSurelyBusy := len(live.moving) > 0 && !live.hasNew && missed == ""
+		isSurelyBusy := len(live.moving) > 0 && !live.hasNew && missed.path == ""
 		if isFirst && !isSurelyBusy || live.isStill() && t.passes <= 2 || live.hasNew && t.passes == 2 {
 			began = time.Now()
 			continue
 		}
-		limit, why := t.limitFor(live, missed)
+		limit, why := t.limitFor(live, missed.path)
 		if why != nil {
 			hopes++
 			if setback == nil || pauses == 0 { // a failed pause says more than the lack of time that follows from it
@@ -150,13 +151,15 @@ func (t *take) run(result *instant) error {
 			return err
 		}
 	}
+	if t.hasHoped {
+		t.nextHope = time.Now().Add(min(20*time.Since(t.began), hopelessMax))
+	}
 	t.giveUpOn(setback)
 	return setback
 }
 
 func (t *take) open() error {
 	t.began = time.Now()
-	t.buffer = make([]byte, piece)
 	for _, source := range t.scene.Sources {
 		root, err := resolve(source.Path, false)
 		if err != nil {
@@ -229,7 +232,7 @@ func (t *take) prepare() {
 	}
 	isSmall := 0 < count && count <= smallTree
 	// After the first walk, each miss shows that the app writes all over its directories.
-	mustCoverAll := (t.misses >= 2 || t.isScattered()) && 3*walkTime < t.scene.PauseMax
+	mustCoverAll := (t.misses >= 2 || time.Since(t.scatteredAt) < scatteredFor) && 3*walkTime < t.scene.PauseMax
 	for _, v := range t.views {
 		v.mapped, v.whole = mapped, isSmall || mustCoverAll
 	}
@@ -253,97 +256,7 @@ func (t *take) noteProcesses() {
 	}
 }
 
-func (c *Camera) isScattered() bool {
-	return c.scattered != nil && time.Since(c.scatteredAt) < scatteredFor
-}
-
-// limitFor returns how long the next pause may take, or why it could not succeed.
-func (t *take) limitFor(live pass, missed string) (time.Duration, error) {
-	culprit := live.culprit()
-	if culprit == "" {
-		culprit = missed
-	}
-	harmless, err := t.scene.App.PauseMax()
-	if err != nil {
-		return 0, fmt.Errorf(noPauseText, quote(culprit), err)
-	}
-	if outsider := t.pauses.Outsider(t.now()); outsider != "" && t.isRestless(outsider) {
-		return 0, fmt.Errorf(outsiderText, quote(outsider))
-	}
-	if t.isScattered() && !t.views[0].whole {
-		return 0, t.scattered
-	}
-	readTime, largest := t.readTime()
-	needs := readTime + 2*live.scanTime
-	// The pauses of a long take must not drop out of the account.
-	allowed := appdata.Allowance{Max: min(t.scene.PauseMax, harmless), Every: max(t.scene.Every, 2*time.Since(t.began))}
-	limit := t.pauses.Limit(t.now(), allowed, needs)
-	switch {
-	case limit > 0 && (missed == "" || t.views[0].whole):
-		return limit, nil
-	case missed != "" || readTime < live.scanTime:
-		return 0, fmt.Errorf(scatteredText, quote(culprit))
-	case largest.size > largeFile:
-		return 0, largest
-	}
-	return 0, fmt.Errorf(slowText, quote(culprit))
-}
-
-// isRestless reports whether a whole path has changed lately. One that is gone may be the temporary file of a busy writer.
-func (t *take) isRestless(path string) bool {
-	for _, v := range t.views {
-		if i := slices.IndexFunc(v.busy, func(it item) bool { return v.wholePath(it.path) == path }); i >= 0 {
-			return v.isRestless(v.busy[i])
-		}
-	}
-	_, err := os.Lstat(path)
-	return err != nil
-}
-
 func (v *view) wholePath(path string) string { return filepath.Join(v.source.Path, path) }
-
-// tooLargeFile is a reason for no instant.
-type tooLargeFile struct {
-	inodeOf
-	path string
-	size int64
-}
-
-func (f tooLargeFile) Error() string {
-	return fmt.Sprintf(tooLargeText, quote(f.path), appdata.SizeWords(f.size))
-}
-
-// giveUpOn frees the room of a file that no pause can read.
-func (t *take) giveUpOn(setback error) {
-	var file tooLargeFile
-	if errors.As(setback, &file) && t.timeFor(file.size) > 2*t.scene.PauseMax {
-		wait := min(max(2*t.tooLarge[file.inodeOf].wait, t.scene.Every), tooLargeMax)
-		t.tooLarge[file.inodeOf] = backoff{time.Now().Add(wait), wait}
-		t.shadows.of[file.source].forget(file.inode)
-	}
-}
-
-func (t *take) timeFor(bytes int64) time.Duration {
-	return time.Duration(float64(bytes) / t.speed * float64(time.Second))
-}
-
-// readTime returns how long the files of the last scan would take to read now.
-func (t *take) readTime() (total time.Duration, largest tooLargeFile) {
-	for _, v := range t.views {
-		for _, it := range v.busy {
-			from := v.files[it.inode].startFor(it.version, t.doubts(v, it))
-			if from < 0 {
-				continue
-			}
-			size := min(it.size-from, it.allocated)
-			total += t.timeFor(size + openCost)
-			if size > largest.size {
-				largest = tooLargeFile{inodeOf{v.source.Path, it.inode}, v.wholePath(it.path), size}
-			}
-		}
-	}
-	return total, largest
-}
 
 // doubts reports whether the content of a file may change without a new ctime.
 func (t *take) doubts(v *view, it item) bool { return v.isRestless(it) || t.isDirect(it) }
@@ -358,57 +271,25 @@ func (t *take) outlastsPause(v *view, it item) bool {
 	return t.isDirect(it) || slices.ContainsFunc(v.mapped.writersOf(it.path, it.version, v.data.device), isOutside)
 }
 
-// pause makes a pass while the app stands still. If that gives no instant, the setback says why.
-func (t *take) pause(limit time.Duration, live pass, result *instant) (setback, err error) {
-	// A process outside the app may have mapped a file a moment ago.
-	mapped := t.search.within(10 * tick)
+// mayDefer reports whether a pass leaves the large files to the pause that will follow, and so saves one reading of them.
+// That is so if the app has needed a pause last time, and still writes. If no pause can succeed, most readings are in vain too.
+func (t *take) mayDefer(p pass) bool {
+	if !t.wasRestless || t.scene.InProcess || !t.deadline.IsZero() {
+		return false
+	}
+	recent := time.Now().Add(-max(2*t.toRead().time, 20*tick)).UnixNano()
+	var isWritten, isMapped bool
 	for _, v := range t.views {
-		v.mapped = mapped
-	}
-	t.noteProcesses()
-	began := time.Now()
-	var p pass
-	stood := false
-	resume, refusal := t.scene.App.Pause(limit)
-	if refusal == nil {
-		t.deadline = began.Add(limit)
-		p, err = t.pass()
-		stood = resume()
-		t.deadline = time.Time{}
-	}
-	took := min(time.Since(began), limit)
-	t.stood += took
-	t.Paused(took)
-	outsider := ""
-	if stood && err == nil {
-		outsider = p.culprit()
-	}
-	t.pauses.Note(t.now(), took, outsider)
-	if err := t.flushAll(); err != nil {
-		return nil, err
-	}
-	switch {
-	case refusal != nil:
-		return fmt.Errorf(noPauseText, quote(live.culprit()), refusal), nil
-	case err != nil && !errors.Is(err, errPauseOver):
-		return nil, err
-	case err != nil || !stood:
-		if _, largest := t.readTime(); largest.size > largeFile {
-			return largest, nil
+		for _, it := range v.busy {
+			f := v.files[it.inode]
+			isWritten = isWritten || it.ctime > recent
+			isMapped = isMapped || f != nil && f.changed && len(v.mapped.writersOf(it.path, it.version, v.data.device)) > 0
 		}
-		return fmt.Errorf(slowText, quote(live.culprit())), nil
-	case outsider != "":
-		return fmt.Errorf(outsiderText, quote(outsider)), nil
 	}
-	missed, err := t.finish(p, result)
-	setback = fmt.Errorf(scatteredText, quote(missed))
-	if missed != "" {
-		t.pausedMisses++
+	if _, why := t.limitFor(p, ""); why != nil {
+		return isWritten && t.began.Before(t.nextHope)
 	}
-	if t.pausedMisses >= 2 {
-		t.scattered, t.scatteredAt = setback, time.Now()
-	}
-	return setback, err
+	return isWritten || isMapped
 }
 
 func (t *take) pass() (p pass, err error) {
@@ -424,14 +305,17 @@ func (t *take) pass() (p pass, err error) {
 	}
 	p.scanTime = time.Since(p.began)
 	if !t.deadline.IsZero() {
-		if needs, _ := t.readTime(); time.Until(t.deadline) < needs+p.scanTime {
+		if time.Until(t.deadline) < t.toRead().time+p.scanTime {
 			return p, errPauseOver
 		}
 	}
 	if t.passes == 1 && t.isFlooded() {
 		return p, errFlooded
 	}
+	p.defers = t.mayDefer(p)
+	t.hasHoped = t.hasHoped || !p.defers
 	t.awaitTick()
+	defer func() { t.noteSpeed(p.effort) }()
 	for _, v := range t.views {
 		for _, it := range v.busy {
 			if err := t.follow(v, it, &p); err != nil {
@@ -476,32 +360,32 @@ func (t *take) awaitTick() {
 
 // finish checks the rest of the data after a pass, and completes the result if it is an instant. Otherwise it returns a file that
 // has changed outside the pass.
-func (t *take) finish(p pass, result *instant) (missed string, err error) {
+func (t *take) finish(p pass, result *instant) (missed miss, err error) {
 	lists := map[string]*listing{}
 	var surveys []*survey
 	for _, v := range t.views {
 		list, s, err := v.walk(t.serial)
 		if err != nil {
-			return "", about(v.source.Path, err)
+			return miss{}, about(v.source.Path, err)
 		}
 		if s.missed != "" {
-			missed = v.wholePath(s.missed)
+			missed.path = v.wholePath(s.missed)
 		}
 		lists[v.source.Path] = list
 		surveys = append(surveys, s)
 	}
-	if missed != "" {
+	if missed.path != "" {
 		t.misses++
 	}
-	if missed != "" || !p.isStill() {
+	if missed.path != "" || !p.isStill() {
 		return missed, nil
 	}
 	if len(t.views) > 0 && t.search.hasClockJumped(t.views[0].mapped) { // then no ctime proves anything
-		return t.views[0].source.Path, nil
+		return miss{path: t.views[0].source.Path}, nil
 	}
 	for _, v := range t.views {
-		if missed, err := t.readRest(v); missed != "" || err != nil {
-			return missed, err
+		if path, err := t.readRest(v); path != "" || err != nil {
+			return miss{path, true}, err
 		}
 	}
 	for _, s := range surveys {
@@ -513,10 +397,10 @@ func (t *take) finish(p pass, result *instant) (missed string, err error) {
 		}
 		if err != nil {
 			s.forgetAll() // somebody may have removed a part
-			return "", fmt.Errorf("can't keep a shadow of %s: %w", quote(s.source.Path), err)
+			return miss{}, fmt.Errorf("can't keep a shadow of %s: %w", quote(s.source.Path), err)
 		}
 	}
 	clear(t.tooLarge)
 	result.At, result.began, result.lists = policy.TimeOf(p.began), p.began, lists
-	return "", nil
+	return miss{}, nil
 }

@@ -28,6 +28,7 @@ const (
 	byeFrame                          // the last frame in each direction
 	instantFrame                      // a Wish, and as the answer a Verdict
 	checkFrame                        // a question, and a stream with the files that came from the data; the answer is a summary
+	patchFrame                        // a question; see patchRequest
 )
 
 type question struct {
@@ -35,6 +36,7 @@ type question struct {
 	Sources int  `json:"sources"`
 	Last    bool `json:"last"`
 	Instant bool `json:"instant,omitempty"` // the list of the instant, or rsync on its shadow
+	Patches bool `json:"patches,omitempty"` // the standby knows patchFrame
 	known        // only for a list
 }
 
@@ -42,6 +44,7 @@ type summary struct {
 	Stirred bool   `json:"stirred"`         // see walk
 	TopTime int64  `json:"top_time"`        // the mtime of the top directory
 	Moved   string `json:"moved,omitempty"` // a file of a checkFrame that has changed since the instant
+	Key     []byte `json:"key,omitempty"`   // for the sums of blocks. A holder of 0.6.0 has none, and knows no patchFrame
 }
 
 var errBadFrame = errors.New("the other node has sent something unexpected")
@@ -55,6 +58,7 @@ type talk struct {
 	steps atomic.Int64 // grows while the copy makes progress
 
 	search *mappingSearch // only the holder has one
+	reader reader
 
 	sending sync.Mutex
 	out, in []byte

@@ -257,9 +257,11 @@ bench-units: package ## only the tables about units, the package and a DNS recor
 FILES ?= 20000,200000
 # SCALES=1,10 adds a file of 10 GB and a million files. That needs 40 GB.
 SCALES ?= 1
+# DATABASES=0.3,2,8 needs 50 GB. The writer needs python3-psycopg2.
+DATABASES ?= 0.3,2
 bench-copies: ARCHS = $(shell go env GOARCH)
 bench-copies: package ## only the table about copy_every; needs root, and takes about ten minutes
-	go test ./tests/install -run '^TestBenchCopies' -v -count=1 -timeout 60m -install -files=$(FILES) -scales=$(SCALES) $(UNITFLAGS)
+	go test ./tests/install -run '^TestBenchCopies' -v -count=1 -timeout 60m -install -files=$(FILES) -scales=$(SCALES) -databases=$(DATABASES) $(UNITFLAGS)
 
 bench-run: ## only the tables about regent run; takes three minutes
 	$(MAKE) bench BENCHFLAGS='-run ^TestRun'

@@ -102,7 +102,9 @@ func gitBank() bank {
 	return bank{kind: "git", client: true, apps: []bankApp{{"git", `command: [sh, -c, "` + daemon + `"], data: /srv/git, ` + onAllNodes, "/srv/git"}}}
 }
 
-// composeBank has an image that only leads to the machine's own Python.
+// pythonImage makes an image that only leads to the machine's own Python.
+const pythonImage = "mkdir python; ln -s usr/lib usr/lib64 python; tar -C python -c . | docker import - python"
+
 func composeBank(t *testing.T) bank {
 	const project = `services:
   db:
@@ -114,7 +116,7 @@ func composeBank(t *testing.T) bank {
 	return bank{
 		kind:    "wal",
 		apps:    []bankApp{{"wal", "compose: /srv/web/compose.yaml, data: /srv/wal, " + onAllNodes, "/srv/wal"}},
-		prepare: withDocker(t, project) + "mkdir python; ln -s usr/lib usr/lib64 python; tar -C python -c . | docker import - python",
+		prepare: withDocker(t, project) + pythonImage,
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/wait"
 )
 
 const (
@@ -86,4 +87,60 @@ func (c *cluster) outlivesItsPause(t *testing.T, unit string) {
 	t.Helper()
 	c.meetPause(t, unit, killRegent)
 	c.a.awaits(t, "sudo regent reset web; "+logGrows, "grows")
+}
+
+// diesOfPauses takes each error of epoll_wait as fatal, as a small server without signal handlers may.
+const diesOfPauses = `cat >/usr/local/bin/server.py <<'END'
+import ctypes, os, threading, time
+def write():
+    state = os.open("/srv/web/notes/big", os.O_RDWR)
+    while True:
+        os.pwrite(state, os.urandom(100), 0)
+        time.sleep(0.001)
+threading.Thread(target=write, daemon=True).start()
+c = ctypes.CDLL(None)  # Python's own calls would hide EINTR
+c.epoll_wait(c.epoll_create1(0), ctypes.create_string_buffer(16), 1, -1)
+print("died", file=open("/var/log/deaths", "a"), flush=True)
+os._exit(1)
+END
+touch /var/log/deaths
+printf '[Service]\nExecStart=/usr/bin/python3 /usr/local/bin/server.py\n' >/etc/systemd/system/server.service; systemctl daemon-reload`
+
+func TestPausesStopWhenTheyEndAnApp(t *testing.T) {
+	rig.Slow(t)
+	t.Parallel()
+	const project = `services:
+  db:
+    image: python
+    cap_drop: [ALL]
+    network_mode: none
+    restart: always
+    command: [/usr/bin/python3, /usr/local/bin/server.py]
+    volumes: ["/usr:/usr:ro", "/var/log/deaths:/var/log/deaths", "/srv/web/notes:/srv/web/notes"]`
+	for kind, keys := range map[string]string{
+		"command": "command: [/usr/bin/python3, /usr/local/bin/server.py]",
+		"unit":    "unit: server.service",
+		"compose": "compose: /srv/web/compose.yaml",
+	} {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			c := bootCluster(t, "no-program")
+			prepare := busyFiles + diesOfPauses + "\n"
+			if kind == "compose" {
+				prepare += withDocker(t, project) + pythonImage
+			}
+			c.start(t, "{"+keys+", "+pausedData+"}", prepare)
+			const deaths = "echo deaths: $(wc -l </var/log/deaths)."
+			c.a.awaits(t, "sudo regent status", "web gets no more pauses, because it has ended twice right after one")
+			c.a.despite(t, electing, "sudo regent takeover web --to regent@b")
+			c.c.awaits(t, "sudo cat /srv/web/notes/.regent-stamp-web", "regent@b")
+			c.c.awaits(t, "sudo regent status", "web gets no more pauses")
+			equal(t, "on a", c.a.run(t, deaths), "deaths: 2.")
+			equal(t, "on b, which has learned from a", c.b.run(t, deaths), "deaths: 0.")
+			c.a.despite(t, electing, "sudo regent reset web")
+			wait.For(t, "a pause ends the app again", func() bool {
+				return c.a.run(t, deaths) != "deaths: 2." || c.b.run(t, deaths) != "deaths: 0."
+			})
+		})
+	}
 }

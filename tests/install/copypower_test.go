@@ -34,13 +34,13 @@ EOF
 systemctl enable --now disk`
 
 // ownDisks gives each machine one ext4 for both /srv and the node's data.
-func (c *cluster) ownDisks(t *testing.T, size string) map[*machine]loop {
+func (c *cluster) ownDisks(t *testing.T, size string, options ...string) map[*machine]loop {
 	disks := map[*machine]loop{}
 	for _, m := range c.all {
 		image := newImage(t)
 		onHost(t, "truncate", "-s", size, image)
 		onHost(t, "mkfs.ext4", "-q", "-T", "default", "-E", "lazy_itable_init=0,lazy_journal_init=0", image)
-		disks[m] = m.attach(t, image, "own")
+		disks[m] = m.attach(t, image, "own", options...)
 		m.asRoot(t, mountsOwnDisk)
 	}
 	return disks

@@ -51,6 +51,7 @@ var untold = map[string]string{
 	"B-18": "hidden nodes: policy/machine, policy/config",
 	"B-25": "hidden nodes: policy/machine",
 	"B-27": "only a check or old data lets a failover pass a node over, and Erlang has neither: tests/machinetest",
+	"B-28": "Erlang does not fail over after a crash, and so has no marks: tests/machinetest",
 }
 
 // TestEveryRuleHasAScenarioOrAnExemption checks that each rule of docs/dev/semantics.md has a scenario or an entry in

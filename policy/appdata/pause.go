@@ -60,7 +60,7 @@ type Load struct {
 func (p *Pauses) Left(now time.Duration, a Allowance) time.Duration {
 	// The next copy may be a little early.
 	p.past = slices.DeleteFunc(p.past, func(old pause) bool { return now-old.at > a.Every*4/5 })
-	left := a.Max * 19 / 20 // the timer that ends a pause may be late
+	left := usable(a.Max)
 	for _, old := range p.past {
 		left -= old.took
 	}
@@ -70,11 +70,19 @@ func (p *Pauses) Left(now time.Duration, a Allowance) time.Duration {
 // Limit returns the time after which a pause must end, or 0 if it can't succeed.
 func (p *Pauses) Limit(now time.Duration, a Allowance, needs time.Duration) time.Duration {
 	left := p.Left(now, a)
-	if left < needs+needs/8+pauseMin {
+	if left < withMargin(needs) {
 		return 0
 	}
 	return left
 }
+
+// usable leaves a little, because the timer that ends a pause may be late.
+func usable(pauseMax time.Duration) time.Duration { return pauseMax * 19 / 20 }
+
+func withMargin(needs time.Duration) time.Duration { return needs + needs/8 + pauseMin }
+
+// Reset ends the wait after a pause in vain.
+func (p *Pauses) Reset() { p.vain = vainPause{} }
 
 // Note takes the time of a pause.
 func (p *Pauses) Note(now, took time.Duration) { p.past = append(p.past, pause{now, took}) }
@@ -130,26 +138,28 @@ func (p *Pauses) Warning(bytes int64, pauseMax time.Duration) string {
 }
 
 // PauseWarning returns "" unless a little more data, or a busier machine, would end the instants.
-// Its figures are rough, so that the text does not change with each copy.
+// Its figures are rough, so that the text changes neither with each copy nor with each machine.
 func PauseWarning(bytes int64, needs, pauseMax time.Duration) string {
-	if needs <= pauseMax*3/5 {
+	isBeyond := needs > 0 && withMargin(needs) > usable(pauseMax)
+	if needs <= pauseMax*3/5 && !isBeyond {
 		return ""
 	}
 	unit := int64(1)
 	for bytes/unit >= 100 {
 		unit *= 10
 	}
-	nearness := "near"
-	if needs > pauseMax {
-		nearness = "beyond"
+	text := "its %s of busy data are near the limit for instants, because reading them takes most of the copy_pause of %v. %s"
+	if isBeyond {
+		text = "its %s of busy data are beyond the limit for instants, because they can't be read within the copy_pause of %v. %s"
 	}
-	enough := (2*needs + time.Second).Truncate(time.Second)
-	return fmt.Sprintf("its %s of busy data are %s the limit for instants, because a pause needs about %v to read them, and copy_pause is %v. "+
-		"Raise copy_pause to %v, %s", SizeWords(bytes/unit*unit), nearness, needs.Round(pauseMax/10), pauseMax, enough, BeyondPauses)
+	return fmt.Sprintf(text, SizeWords(bytes/unit*unit), pauseMax, ToGetInstants(needs, pauseMax))
 }
 
-// BeyondPauses is the way out for data that no pause can read. It completes "Raise copy_pause, ".
-const BeyondPauses = "or put the data on a shared disk, or let the database replicate itself"
+// ToGetInstants is the way out for data that needs so long to be read.
+func ToGetInstants(needs, pauseMax time.Duration) string {
+	enough := (max(2*needs, pauseMax) + time.Second).Truncate(time.Second)
+	return fmt.Sprintf("Raise copy_pause to %v, or put the data on a shared disk, or let the database replicate itself", enough)
+}
 
 // Fragility says whether pauses end a program. The freezer makes some of its calls fail with EINTR. The zero value is ready.
 type Fragility struct{ ends int }

@@ -1,6 +1,7 @@
 package appdata
 
 import (
+	"strings"
 	"testing"
 	"time"
 )
@@ -102,9 +103,15 @@ func TestTwoEndsAfterPausesMakeAnAppFragile(t *testing.T) {
 }
 
 func TestAPauseWarningNamesAValueThatSuffices(t *testing.T) {
-	const want = "its 8.1 GB of busy data are beyond the limit for instants, because a pause needs about 1.6s to read them, " +
-		"and copy_pause is 1s. Raise copy_pause to 4s, or put the data on a shared disk, or let the database replicate itself"
+	const want = "its 8.1 GB of busy data are beyond the limit for instants, because they can't be read within the " +
+		"copy_pause of 1s. Raise copy_pause to 4s, or put the data on a shared disk, or let the database replicate itself"
 	if got := PauseWarning(8_123_456_789, 1630*time.Millisecond, time.Second); got != want {
 		t.Errorf("got %q", got)
+	}
+	for needs := time.Duration(0); needs < time.Second; needs += time.Millisecond {
+		getsNone := new(Pauses).Limit(0, usualPauses, needs) == 0
+		if got := PauseWarning(1e9, needs, usualPauses.Max); strings.Contains(got, "beyond") != getsNone {
+			t.Fatalf("for %v, the warning is %q", needs, got)
+		}
 	}
 }

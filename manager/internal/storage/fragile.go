@@ -66,8 +66,11 @@ func (c *Copies) learnFragile(group, apps []policy.App) {
 	}
 }
 
-// Reset lets an app be paused again.
+// Reset lets an app be paused again at once.
 func (c *Copies) Reset(app policy.App) {
+	if group := c.Of(app).present().Group; len(group) > 0 {
+		c.cameraOf(group).Reset()
+	}
 	c.fragileMu.Lock()
 	defer c.fragileMu.Unlock()
 	delete(c.fragile, app)

@@ -40,10 +40,11 @@ type listing struct {
 // Camera takes the instants of one group. Its methods may be called from any goroutine.
 type Camera struct {
 	CameraSettings
-	born  time.Time
-	steps atomic.Int64 // grows while a take makes progress
-	epoch atomic.Int64 // an instant of an earlier one is not shared
-	idle  atomic.Bool  // no member of the group runs
+	born    time.Time
+	steps   atomic.Int64 // grows while a take makes progress
+	epoch   atomic.Int64 // an instant of an earlier one is not shared
+	idle    atomic.Bool  // no member of the group runs
+	isReset atomic.Bool  // the next take forgets its waits
 
 	onStep func() // for tests; it is called for each file and each piece that a take reads
 
@@ -93,6 +94,12 @@ func NewCamera(s CameraSettings) *Camera {
 func (c *Camera) MembersChanged(anyRuns bool) {
 	c.epoch.Add(1)
 	c.idle.Store(!anyRuns)
+}
+
+// Reset lets the next take try a pause, whatever has become of the last one.
+func (c *Camera) Reset() {
+	c.isReset.Store(true)
+	c.epoch.Add(1)
 }
 
 // get returns a new or a shared instant. Call its release.
@@ -157,6 +164,11 @@ func (i *instant) release() {
 func (c *Camera) takeNew(t *talk) *instant {
 	c.latest = nil // the take changes its shadow
 	c.idle.Store(false)
+	if c.isReset.Swap(false) {
+		c.pauses.Reset()
+		c.nextHope = time.Time{}
+		clear(c.tooLarge)
+	}
 	result := &instant{began: time.Now(), epoch: c.epoch.Load()}
 	advance := func() error {
 		c.steps.Add(1)

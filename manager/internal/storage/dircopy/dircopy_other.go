@@ -41,6 +41,7 @@ type Camera struct{}
 func NewCamera(CameraSettings) *Camera { return &Camera{} }
 
 func (*Camera) MembersChanged(bool) {}
+func (*Camera) Reset()              {}
 func (*Camera) Close()              {}
 
 // RemoveOldShadows has nothing to do.

@@ -142,7 +142,7 @@ func (t *take) adopt(v *view, it item, file *os.File) (*busyFile, error) {
 		t.sampleSpeed(file, it.size)
 	}
 	if size := it.data(); t.timeFor(size) > 2*t.scene.PauseMax {
-		tooLarge := tooLargeFile{inodeOf{v.source.Path, it.inode}, v.wholePath(it.path), size}
+		tooLarge := t.tooLargeOf(v, it, size)
 		if time.Now().Before(t.tooLarge[tooLarge.inodeOf].until) {
 			return nil, tooLarge
 		}

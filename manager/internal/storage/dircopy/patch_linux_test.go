@@ -307,6 +307,25 @@ func TestNoSecondPauseFollowsOneInVain(t *testing.T) {
 	if app.pauses.Load() != 1 {
 		t.Errorf("%d pauses", app.pauses.Load())
 	}
+	p.camera.born = p.camera.born.Add(-50 * time.Second) // the next interval has its own allowance
+	p.camera.Reset()
+	if _, err := p.fetch(); err == nil || app.pauses.Load() != 2 {
+		t.Errorf("after a reset, %d pauses have given %v", app.pauses.Load(), err)
+	}
+}
+
+func TestPausesBeginAgainWhenAnOutsidersFileIsRemoved(t *testing.T) {
+	scope.Slow(t)
+	p := newPair(t)
+	app := p.withCamera()
+	app.scene.Every = time.Hour
+	other := p.open("other")
+	p.onEachStep(func() { _, _ = other.WriteAt(number(rand.Int()), 0) })
+	p.expectBlur("a program outside the app")
+	p.sh(`rm other`)
+	db := p.open("db")
+	app.whileRunning(func() { _, _ = db.WriteAt(number(rand.Int()), 0) })
+	p.copyInstant()
 }
 
 func TestOnlyBusyDatabasesCountForAnEstimate(t *testing.T) {

@@ -16,9 +16,9 @@ import (
 
 // No text advises copy_except. A file that keeps changing is most likely a part of a database, even if it looks like a log.
 const (
-	tooLargeText  = "%s keeps changing, and its %s can't be read within the pause. Raise copy_pause, " + appdata.BeyondPauses
-	tooManyText   = "%s and other files keep changing, and their %s can't be read within the pause. Raise copy_pause, " + appdata.BeyondPauses
-	outsiderText  = "a program outside the app writes to %s. Make it an app of the same group, with the key with"
+	tooLargeText  = "%s keeps changing, and its %s can't be read within the pause. %s"
+	tooManyText   = "%s and other files keep changing, and their %s can't be read within the pause. %s"
+	outsiderText  = "a program outside the app writes to %s. Make it an app of the same group, with the key \"with\""
 	noPauseText   = "%s keeps changing, and the app can't be paused: %v. Let the app write less often"
 	scatteredText = "files such as %s change in too many directories to be listed within the pause. Raise copy_pause"
 	rewrittenText = "%s had only grown or rested, so the pause has not read it, but then it was rewritten. The next pause reads all of it"
@@ -32,9 +32,11 @@ var errPauseOver = errors.New("the pause is over")
 
 // vain is what the camera remembers of a pause that has given no instant.
 type vain struct {
-	why      error
-	outsider string // the file that has changed while the app stood still
-	isMiss   bool   // a pause that lists all directories would not fail so
+	why       error
+	outsider  string // the file that has changed while the app stood still
+	at        time.Time
+	isLasting bool // the outsider's file has outlasted the pause, and so is no temporary one
+	isMiss    bool // a pause that lists all directories would not fail so
 }
 
 func (t *take) allowance() (appdata.Allowance, error) {
@@ -55,7 +57,7 @@ func (t *take) limitFor(live pass, missed string) (time.Duration, error) {
 	}
 	busy := t.toRead()
 	load := appdata.Load{Needs: busy.time + 2*live.scanTime}
-	load.IsCalm = t.vain.isMiss && t.views[0].whole || t.vain.outsider != "" && !t.isRestless(t.vain.outsider)
+	load.IsCalm = t.vain.isMiss && t.views[0].whole || t.vain.outsider != "" && t.outsiderRests()
 	if t.pauses.BacksOff(t.now(), allowed, load) {
 		return 0, t.vain.why
 	}
@@ -63,10 +65,10 @@ func (t *take) limitFor(live pass, missed string) (time.Duration, error) {
 	switch {
 	case limit > 0 && (missed == "" || t.views[0].whole):
 		return limit, nil
-	case limit > 0 || busy.time < live.scanTime:
+	case limit > 0 || live.scanTime > max(busy.time, allowed.Max/8):
 		return 0, fmt.Errorf(scatteredText, quote(culprit))
 	}
-	return 0, busy.tooSlow(culprit)
+	return 0, t.tooSlow(busy, culprit)
 }
 
 // unpaused blames a member that gets no pauses, if there is one.
@@ -77,15 +79,19 @@ func (t *take) unpaused(file string, otherwise error) error {
 	return fmt.Errorf(fragileText, quote(file), t.scene.Fragile)
 }
 
-// isRestless reports whether a whole path has changed lately. One that is gone may be the temporary file of a busy writer.
-func (t *take) isRestless(path string) bool {
+// outsiderRests reports whether the file that has spoiled the last pause has been quiet lately, or has been removed for good.
+func (t *take) outsiderRests() bool {
+	var s unix.Stat_t
+	if unix.Lstat(t.vain.outsider, &s) != nil {
+		return t.vain.isLasting
+	}
+	t.vain.isLasting = t.vain.isLasting || time.Since(t.vain.at) > hopeTime/2
 	for _, v := range t.views {
-		if i := slices.IndexFunc(v.busy, func(it item) bool { return v.wholePath(it.path) == path }); i >= 0 {
-			return v.isRestless(v.busy[i])
+		if i := slices.IndexFunc(v.busy, func(it item) bool { return v.wholePath(it.path) == t.vain.outsider }); i >= 0 {
+			return !v.isRestless(v.busy[i])
 		}
 	}
-	var s unix.Stat_t
-	return unix.Lstat(path, &s) != nil || time.Since(time.Unix(s.Ctim.Unix())) < mappingsLife+writeTime
+	return time.Since(time.Unix(s.Ctim.Unix())) > mappingsLife+writeTime
 }
 
 // busyData is what a pass would read now.
@@ -107,19 +113,19 @@ func (t *take) toRead() (all busyData) {
 			all.bytes += size
 			all.time += t.timeFor(size + openCost)
 			if size > all.largest.size {
-				all.largest = tooLargeFile{inodeOf{v.source.Path, it.inode}, v.wholePath(it.path), size}
+				all.largest = t.tooLargeOf(v, it, size)
 			}
 		}
 	}
 	return all
 }
 
-func (b busyData) tooSlow(culprit string) error {
+func (t *take) tooSlow(b busyData, culprit string) error {
 	switch {
 	case b.bytes <= largeFile:
 		return fmt.Errorf(slowText, quote(culprit))
 	case b.largest.size < b.bytes/4*3:
-		return fmt.Errorf(tooManyText, quote(b.largest.path), appdata.SizeWords(b.bytes))
+		return fmt.Errorf(tooManyText, quote(b.largest.path), appdata.SizeWords(b.bytes), appdata.ToGetInstants(b.time, t.scene.PauseMax))
 	}
 	return b.largest
 }
@@ -159,12 +165,17 @@ func (t *take) sampleSpeed(pinned *os.File, size int64) {
 // tooLargeFile is a reason for no instant.
 type tooLargeFile struct {
 	inodeOf
-	path string
-	size int64
+	path   string
+	size   int64
+	wayOut string
+}
+
+func (t *take) tooLargeOf(v *view, it item, size int64) tooLargeFile {
+	return tooLargeFile{inodeOf{v.source.Path, it.inode}, v.wholePath(it.path), size, appdata.ToGetInstants(t.timeFor(size), t.scene.PauseMax)}
 }
 
 func (f tooLargeFile) Error() string {
-	return fmt.Sprintf(tooLargeText, quote(f.path), appdata.SizeWords(f.size))
+	return fmt.Sprintf(tooLargeText, quote(f.path), appdata.SizeWords(f.size), f.wayOut)
 }
 
 // giveUpOn frees the room of a file that no pause can read.
@@ -220,6 +231,7 @@ func (t *take) pause(limit time.Duration, live pass, result *instant) (setback, 
 	fail := func(why appdata.Spoiler, v vain) (error, error) {
 		t.pauses.Failed(t.now(), allowed, why)
 		t.vain = v
+		t.vain.at = time.Now()
 		return v.why, nil
 	}
 	switch {
@@ -230,7 +242,7 @@ func (t *take) pause(limit time.Duration, live pass, result *instant) (setback, 
 	case h.failure != nil && !errors.Is(h.failure, errPauseOver):
 		return nil, h.failure
 	case h.failure != nil || !h.stood:
-		return fail(appdata.TooSlow, vain{why: busy.tooSlow(live.culprit())})
+		return fail(appdata.TooSlow, vain{why: t.tooSlow(busy, live.culprit())})
 	case h.culprit() != "":
 		why := t.unpaused(h.culprit(), fmt.Errorf(outsiderText, quote(h.culprit())))
 		return fail(appdata.Escaped, vain{why: why, outsider: h.culprit()})

@@ -128,3 +128,36 @@ func selects(n ast.Node, names ...string) bool {
 	s, ok := n.(*ast.SelectorExpr)
 	return ok && fmt.Sprint(s.X) == "service" && slices.Contains(names, s.Sel.Name)
 }
+
+func TestADrainOutwaitsAnAppThatCrashesEverywhere(t *testing.T) {
+	onStage(t, webOnThree+"apps: {web: {restart: {max: 2}}}\n", func(s *stage) {
+		for _, name := range []string{"n1@h", "n2@h", "n3@h"} {
+			s.faults.Store("web on "+name, crashes)
+		}
+		s.does("stop web", 0)
+		s.does("start web", 0)
+		for range 60 {
+			if s.RunsOn("web") != "n3@h" {
+				time.Sleep(time.Second)
+			}
+		}
+		s.runs("web", "n3@h")
+		time.Sleep(3 * time.Second)
+		s.does("drain n3@h", 0, "n3@h is drained")
+	})
+}
+
+func TestACrashThatIsForgottenMakesNoLaterStartARestart(t *testing.T) {
+	onStage(t, webOnThree+"apps: {web: {restart: {max: 1}}}\n", func(s *stage) {
+		s.faults.Store("web on n1@h", crashes)
+		s.does("stop web", 0)
+		s.does("start web", 0)
+		time.Sleep(3 * time.Minute)
+		s.runs("web", "n2@h")
+		s.faults.Clear()
+		s.does("takeover web --to n1@h", 0)
+		if out := s.does("status", 0); strings.Contains(out, "has needed") {
+			t.Error(out)
+		}
+	})
+}

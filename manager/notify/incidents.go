@@ -250,7 +250,7 @@ func (s *incidentSender) change(ctx context.Context, apply func(*incident.Book))
 
 func (s *incidentSender) reportOutage(ctx context.Context, doc *status.Document, cause error) {
 	if s.outage == nil {
-		s.outage = incident.NewOutage(time.Now(), s.book, s.watch.IsInCare(s.client.Local))
+		s.outage = incident.NewOutage(time.Now(), s.book, s.watch.IsDrained(s.client.Local))
 		s.Logger.Warn("the cluster does not answer", "err", cause)
 	}
 	if m, ok := s.outage.Message(doc, time.Now()); ok && s.isReady() && s.send(ctx, m, true) == nil {

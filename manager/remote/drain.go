@@ -48,12 +48,34 @@ func (drain) request(a explain.Action) service.Request {
 
 func (drain) do(ctx context.Context, o *Order) error {
 	err := o.c.askAny(ctx, o.Before, o.request())
+	if errors.Is(err, machine.RefuseNowhere) {
+		err = o.outwaitCrashes(ctx, err)
+	}
 	if errors.Is(err, machine.RefuseLosesData) { // the other apps have moved
 		if after, _ := o.c.AwaitStatus(ctx); after != nil {
 			o.say("%s%s", movesText(o.Before, after, o.Node), quorumWarning(after, o.Node))
 		}
 	}
 	return err
+}
+
+// outwaitCrashes repeats a drain while an app keeps crashing. Each restart looks like an app that would be stopped, but
+// soon it either runs, or runs nowhere and blocks no drain.
+func (o *Order) outwaitCrashes(ctx context.Context, refusal error) error {
+	const loopMax = time.Minute
+	isCrashing := func(a status.App) bool {
+		isYoung := a.State != status.AppRunning || a.Restarts > 0 && time.Since(a.Since.UTC()) < loopMax/4
+		return a.Rank(o.Node) >= 0 && a.ShouldRun() && isYoung && (a.State == status.AppBackoff || a.Restarts > 0)
+	}
+	defer o.c.waits(ctx, Wait{Text: "a crashing app to run well, or to be given up"})()
+	for began := time.Now(); errors.Is(refusal, machine.RefuseNowhere) && time.Since(began) < loopMax; {
+		doc, _ := o.c.AwaitStatus(ctx) // without it, the refusal stands
+		if doc == nil || !slices.ContainsFunc(doc.Apps, isCrashing) || !async.Sleep(ctx, time.Second) {
+			break
+		}
+		refusal = o.c.askAny(ctx, doc, o.request())
+	}
+	return refusal
 }
 
 func (drain) await(ctx context.Context, o *Order) error {
@@ -156,7 +178,8 @@ func (undrain) do(ctx context.Context, o *Order) error {
 	if err := o.c.askAny(ctx, o.Before, o.request()); err != nil {
 		return err
 	}
-	if was := o.Before.FindNode(o.Node); was.Name != "" && !was.Drained {
+	knowsOrders := o.Before.Quorum.OK && o.Before.NodeState(o.Before.Node) == status.NodeUp // a node that boots has not read them
+	if was := o.Before.FindNode(o.Node); was.Name != "" && !was.Drained && knowsOrders {
 		o.say("%s was not drained: no change\n", o.Node)
 	} else {
 		o.say("%s may run apps again. Apps that prefer this node move back, unless a pause, failback or a takeover holds them. To watch them, run: regent status --watch\n", o.Node)

@@ -22,12 +22,12 @@ func (m *Machine) forgetCrashes(a *app) {
 	if m.isBetweenRuns(a) {
 		return
 	}
-	if c.Summary().Restarts == 0 && !c.BacksOff() && a.setback.pause == 0 || !m.isHealthy(a) {
+	if !c.CountsRestarts() && !c.BacksOff() && a.setback.pause == 0 || !m.isHealthy(a) {
 		c.EndWait()
 		return
 	}
 	c.Healthy(m.now)
-	if c.Summary().Restarts > 0 && m.passed(c.WellAt()) {
+	if c.CountsRestarts() && m.passed(c.WellAt()) {
 		c.RanWell()
 		m.markChanged()
 	}

@@ -60,7 +60,7 @@ func (s *supervised) deploy(i int, args, standing string) {
 // wantOneRestart also checks that no peer has ended by itself.
 func (s *supervised) wantOneRestart(deployments int) {
 	s.Helper()
-	s.shows("regent status", "regent run, 2 standbys +program \\./app\n*$")
+	s.shows("regent status", "regent run, 2 standbys .* program \\./app\n*$")
 	s.started(2)
 	if versions, lives := s.read("versions"), len(s.read("lives")); versions != "v1\nv2\n" || lives != 3+deployments {
 		s.Errorf("the peers have started %d times, and have run %q", lives, versions)

@@ -475,9 +475,10 @@ func TestEachOutageThatWasSentGetsOneEnd(t *testing.T) {
 
 func TestADrainedMachineMayBeCutOffForAMoment(t *testing.T) {
 	n := newNight(t)
-	n.lasts(newEstate(1).drained(2).Document, time.Minute)
+	n.lasts(newEstate(1).drained(1).Document, time.Minute)
+	n.lasts(newEstate(1).drained(2).Document, 10*time.Second)
 	for name, want := range map[node.Name]bool{"n2@h": true, "n3@h": false} {
-		o := NewOutage(n.now, &n.book, n.watches[0].IsInCare([]node.Name{name}))
+		o := NewOutage(n.now, &n.book, n.watches[0].IsDrained([]node.Name{name}))
 		if _, got := o.Message(nil, n.now.Add(time.Minute)); got != want {
 			t.Errorf("%s sends: %v", name, got)
 		}

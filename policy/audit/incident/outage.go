@@ -32,11 +32,11 @@ const bootSuffix = "-0"
 
 // NewOutage takes the last Book that the process has read. It is nil on a machine that boots, whose node needs more time.
 // An admin who works on this machine may cut it off for a moment.
-func NewOutage(now time.Time, last *Book, isInCare bool) *Outage {
+func NewOutage(now time.Time, last *Book, isDrained bool) *Outage {
 	switch {
 	case last == nil:
 		return &Outage{Since: now, patience: usual, ID: fmt.Sprintf("%x%s", now.UnixMilli(), bootSuffix)}
-	case isInCare:
+	case isDrained:
 		return &Outage{Since: now, patience: forRestart, ID: last.nextID()}
 	}
 	return &Outage{Since: now, patience: forElection, ID: last.nextID()}

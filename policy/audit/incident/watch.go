@@ -120,9 +120,9 @@ func (w *Watch) Concerns(e audit.Event) bool {
 	return w.App == "" || e.App == w.App
 }
 
-// IsInCare reports whether an admin was working on one of these nodes at the last status.
-func (w *Watch) IsInCare(nodes []node.Name) bool {
-	return slices.ContainsFunc(nodes, func(n node.Name) bool { return w.care[n] != careOfNode{} })
+// IsDrained reports whether one of these nodes was drained at the last status.
+func (w *Watch) IsDrained(nodes []node.Name) bool {
+	return w.doc != nil && slices.ContainsFunc(nodes, func(n node.Name) bool { return w.doc.FindNode(n).Drained })
 }
 
 func (w *Watch) see(k Key, t trouble.Trouble) {

@@ -39,6 +39,9 @@ func (w *Watch) troubleMessage(in *Incident, lead *sighting, members []*sighting
 	if ended != "" {
 		lines = append(lines, "This has ended: "+ended)
 	}
+	if a := w.doc.FindApp(t.App); a != nil && a.State == status.AppBackoff && a.LastExit != nil {
+		lines = append(lines, fmt.Sprintf("Its last run on %s: %s", a.LastExit.Node, short(status.OneLine(a.LastExit.Reason))))
+	}
 	lines = append(lines, factLines(facts)...)
 	lines = append(lines, furtherLines(lead, members)...)
 	m.Text = strings.Join(lines, "\n")
@@ -83,7 +86,7 @@ func (w *Watch) effect(lead *sighting, members []*sighting) string {
 func (w *Watch) failedOver(s *sighting) (apps []policy.App) {
 	for _, a := range w.doc.Apps {
 		isRecent := a.Since.UTC().After(s.first.Add(-aftermath)) // the status may have come late, and clocks differ
-		if s.isRoot() && a.From == s.Node && a.StartType == policy.StartFailover && a.State == status.AppRunning && isRecent {
+		if s.isRoot() && a.From == s.Node && a.StartType == policy.StartFailover && a.State == status.AppRunning && isRecent && a.Job == nil {
 			apps = append(apps, a.Name)
 		}
 	}

@@ -22,6 +22,7 @@ type State struct {
 
 	streak    trouble.ShortRuns
 	rerunning bool // see Rerunning
+	restarts  bool // see NextIsRestart
 
 	series  series
 	summary Summary
@@ -90,6 +91,7 @@ func (s *State) ClaimedAfterStart() { s.ends = nil }
 func (s *State) Exited(run uint64, how status.Exit) {
 	s.summary.Last, s.summary.LastRun, s.summary.Down, s.upSince = how, run, true, 0
 	s.rerunning = false
+	s.restarts = true
 }
 
 // Finished is called for an end without an error. It reports whether the app starts again at once, and has not crashed.
@@ -152,11 +154,17 @@ func (s *State) EndSeries() { s.summary.Recurs = false }
 
 // Starting is called for each new instance. After Exited, that counts as a restart.
 func (s *State) Starting() {
-	if s.summary.Down {
-		s.summary.Down = false
+	if s.NextIsRestart() {
 		s.summary.Restarts++
 	}
+	s.summary.Down = false
 }
+
+// NextIsRestart reports whether the app has ended here, and has not run well anywhere since.
+func (s *State) NextIsRestart() bool { return s.summary.Down && s.restarts }
+
+// CountsRestarts reports whether RanWell would change something.
+func (s *State) CountsRestarts() bool { return s.summary.Restarts > 0 || s.NextIsRestart() }
 
 // Commanded is called for a start or stop command. The next start is then no restart.
 func (s *State) Commanded() {
@@ -183,7 +191,10 @@ func (s *State) Healthy(now clock.Instant) {
 func (s *State) WellAt() clock.Instant { return s.upSince.Add(HealthyMin) }
 
 // RanWell clears the count of restarts. The last exit stays, for display.
-func (s *State) RanWell() { s.summary.Restarts = 0 }
+func (s *State) RanWell() {
+	s.summary.Restarts = 0
+	s.restarts = false
+}
 
 // BacksOff reports whether earlier crashes may lengthen the next pause.
 func (s *State) BacksOff() bool { return s.doublings > 0 }

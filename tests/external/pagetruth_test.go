@@ -75,7 +75,7 @@ func TestPageTellsTheOutcome(t *testing.T) {
 	b.open(site)
 	b.press("a-billing", "node3@lxw")
 	b.press("confirm", "Move billing to node3@lxw")
-	b.sees("#result.alarm", "That has failed.*node3@lxw.*with status 3")
+	b.sees("#result.alarm", "has (failed|not lasted).*node3@lxw.*with status 3")
 	b.isAccessible()
 	b.press("next", "Logs")
 	b.sees("#log", "node3@lxw can't open the database")

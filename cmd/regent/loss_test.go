@@ -188,6 +188,18 @@ func TestABrokenStandbyOutdatesNoCopy(t *testing.T) {
 	}
 }
 
+func TestAGroupStaysWithItsDataIfAMemberCannotStartThere(t *testing.T) {
+	scope.Slow(t)
+	tellOfCopies(t, "with: [db]}, db: {", func(s *copies) {
+		s.runWithCopies()
+		s.Nodes["n1@h"].Stop()
+		s.failsOn = "n1@h"
+		s.boot("n1@h")
+		time.Sleep(2 * time.Minute)
+		s.does("why db", 0, "db runs on n1@h, epoch 2")
+	})
+}
+
 func TestAJobReturnsToItsDataBeforeItsNextRun(t *testing.T) {
 	scope.Slow(t)
 	tellOfCopies(t, "schedule: {cron: '@yearly', timeout: 1s}", func(s *copies) {

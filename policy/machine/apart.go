@@ -176,13 +176,15 @@ func (m *facts) hasUntriedAmong(head *app, nodes []node.Name, ignore ...status.S
 	return m.pauseOf(head) == nil && slices.ContainsFunc(nodes, isUntried)
 }
 
-// standbysWithData returns the other nodes of a group's list that don't lack its data now. It is empty unless the app is the head.
+// standbysWithData returns the other nodes of a group's list that could start on their data now. It is empty unless the app is the head.
 func (m *facts) standbysWithData(a *app) (nodes []node.Name) {
 	if m.group(a) == nil || m.head(a) != a {
 		return nil
 	}
 	for _, n := range a.Spec.Nodes() {
-		if n != m.cfg.Self && m.reportOf(a, n).Unable != status.StandingNoData {
+		waitsForEver := func(h holding) bool { return h.holder == m.cfg.Self || m.waitEnds(h, n) == never }
+		hasData := m.reportOf(a, n).Unable != status.StandingNoData
+		if n != m.cfg.Self && hasData && !slices.ContainsFunc(m.lostByMove(a, n), waitsForEver) {
 			nodes = append(nodes, n)
 		}
 	}

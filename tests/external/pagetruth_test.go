@@ -85,7 +85,7 @@ func TestPageTellsTheOutcome(t *testing.T) {
 	b.open(site + "/do?do=start&app=billing")
 	b.press("confirm", "Start billing")
 	b.sees("#result.alarm", "with status 3")
-	b.press("result", "regent why billing")
+	b.press("next", "Why?")
 	b.sees("#m2", "Epoch 2 on node3@lxw failed .*(exited|start failed).* with status 3")
 	b.sees(".lanes td a.alarm", "epoch 4: failed")
 	b.sees(".lanes td a:not(.ended)", "^epoch 1 epoch 3$")

@@ -62,11 +62,11 @@ func TestNotifyCountsMessages(t *testing.T) {
 	rig.Slow(t)
 	t.Parallel()
 	p := &pager{cluster: bootCluster(t, "tail")}
-	apps := "{command: [tail, -f, /dev/null], data: /srv/disk/web, copy_every: 5s}"
+	apps := []string{"{command: [tail, -f, /dev/null], data: /srv/disk/web, copy_every: 5s}"}
 	for name, keys := range map[string]string{"db": "with: [web]", "git": "with: [db]", "prom": "nodes: all", "files": "nodes: all"} {
-		apps += fmt.Sprintf("\n  %s: {command: [sh, -c, 'while date >>/srv/disk/%[1]s/log; do sleep 1; done'], data: /srv/disk/%[1]s, copy_every: 5s, %s}", name, keys)
+		apps = append(apps, fmt.Sprintf("  %s: {command: [sh, -c, 'while date >>/srv/disk/%[1]s/log; do sleep 1; done'], data: /srv/disk/%[1]s, copy_every: 5s, %s}", name, keys))
 	}
-	p.start(t, apps, `mkdir /srv/disk; mount -t tmpfs -o size=200M none /srv/disk; cd /srv/disk; mkdir web db git prom files
+	p.start(t, strings.Join(apps, "\n"), `mkdir /srv/disk; mount -t tmpfs -o size=200M none /srv/disk; cd /srv/disk; mkdir web db git prom files
 		[ $(hostname) != a ] || for app in *; do echo first >$app/log; done`)
 	p.a.despite(t, electing, "sudo regent start prom && sudo regent start files")
 	p.a.asRoot(t, pagesMe)

@@ -45,6 +45,8 @@ type Control struct {
 	resumed atomic.Pointer[time.Time]        // nil: there has been no pause
 	ends    atomic.Pointer[func() time.Time] // see WatchEnds
 	taken   atomic.Pointer[time.Time]        // the last of them that TakeEnd has returned
+
+	pausesAtEnd atomic.Int64 // how many there had been then. A container may restart alone
 }
 
 type key struct{}
@@ -145,7 +147,7 @@ func (c *Control) WatchEnds(last func() time.Time) {
 	c.ends.Store(&last)
 }
 
-// TakeEnd returns each such end once: how long after the last pause it has come, and how many pauses there have been.
+// TakeEnd returns each such end once: how long after the last pause it has come, and how many pauses that run has had.
 func (c *Control) TakeEnd() (sincePause time.Duration, pauses int, ok bool) {
 	last := c.ends.Load()
 	if last == nil {
@@ -160,7 +162,8 @@ func (c *Control) TakeEnd() (sincePause time.Duration, pauses int, ok bool) {
 	if resumed := c.resumed.Load(); resumed != nil {
 		sincePause = at.Sub(*resumed).Abs() // the program may end before the node has noted the thaw
 	}
-	return sincePause, int(c.edges.Load() / 2), true
+	all := c.edges.Load() / 2
+	return sincePause, int(all - c.pausesAtEnd.Swap(all)), true
 }
 
 // Check repeats an attempt that has failed during a pause. No pause can begin during the second one, so a hang is found

@@ -393,7 +393,7 @@ func (f *fetch) cutBack(e entry, staged version) (isCut bool, _ error) {
 	if err != nil {
 		return false, err
 	}
-	file, err := openSpare(d, name)
+	file, err := d.openOwn(name)
 	if err != nil {
 		return false, err
 	}

@@ -62,15 +62,24 @@ func openSpare(d dir, name string) (*os.File, error) {
 	if v, err := d.stat(name); err != nil || !v.isRegular() || v.is(linked) {
 		return nil, errNoSpare
 	}
+	file, err := d.openOwn(name)
+	if err != nil {
+		return nil, err
+	}
+	if err := awaitSoleUse(int(file.Fd())); err != nil {
+		release(file)
+		return nil, err
+	}
+	return file, nil
+}
+
+// openOwn opens a regular file in the work directory for writing. It may have the app's mode.
+func (d dir) openOwn(name string) (*os.File, error) {
 	if err := unix.Fchmodat(int(d), name, 0o600, 0); err != nil {
 		return nil, err
 	}
 	fd, err := d.open(name, unix.O_RDWR|unix.O_NONBLOCK)
 	if err != nil {
-		return nil, err
-	}
-	if err := awaitSoleUse(fd); err != nil {
-		dir(fd).close()
 		return nil, err
 	}
 	return os.NewFile(uintptr(fd), name), nil

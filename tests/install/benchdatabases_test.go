@@ -79,6 +79,7 @@ func (db busyDatabase) measure(t *testing.T) []string {
 	stopped, err := strconv.ParseFloat(c.a.run(t, "tail -n 1 /var/log/commits"), 64)
 	rig.Check(t, err)
 	down := (numberAfter(c.b.path("/var/log/commits"), "") - stopped) / 1000
+	t.Log(c.b.asRoot(t, "regent events --last 8"))
 
 	row := []string{db.title, fmt.Sprint(db.gigabytes), fmt.Sprintf("%.2f", stood.Seconds())}
 	for _, seconds := range []float64{used.Seconds() / db.gigabytes, plainCPU.Seconds() / db.gigabytes, oldest.Seconds(), plainTime.Seconds(), down} {

@@ -32,6 +32,7 @@ type Report struct {
 	Vanished   bool        `json:"vanished,omitempty"`   // only with Unfit: the node has had the data since its boot
 	Copied     policy.Time `json:"-"`                    // the earliest Found.Copied
 	Accepted   bool        `json:"-"`                    // an operator has accepted the data of this node
+	Chosen     bool        `json:"-"`                    // an operator has accepted that of the Holder, which may be another node
 
 	First Content `json:"first,omitzero"` // only before the first stamp; Judge does not set it
 
@@ -89,6 +90,7 @@ func Judge(r Record, self node.Name, found []Found) Report {
 func (r Report) withHolder(record Record, self node.Name, found []Found) Report {
 	if record.Accepted != "" {
 		r.Holder, r.Accepted = record.Accepted, record.Accepted == self
+		r.Chosen = true
 		return r
 	}
 	for _, name := range slices.Sorted(maps.Keys(record.Dirs)) { // for those that only a start can find

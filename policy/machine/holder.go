@@ -69,6 +69,10 @@ func (m *facts) lackedOn(a *app, n node.Name) (lacked []holding) {
 		if holder := b.strandedFrom(n); holder != "" {
 			lacked = slices.Insert(lacked, 0, holding{app: b, holder: holder, isStranded: true})
 		}
+		if b != a && m.awaitsAccepted(b, n) {
+			lacked = append(lacked, holding{app: b, holder: b.data.Holder})
+			continue
+		}
 		own := m.dataOn(b, n)
 		if own.Holder == "" || own.Holder == n || !appdata.Lacks(own, m.lastDataOn(b, own.Holder)) {
 			continue
@@ -78,6 +82,17 @@ func (m *facts) lackedOn(a *app, n node.Name) (lacked []holding) {
 		}
 	}
 	return lacked
+}
+
+// awaitsAccepted reports whether a job's service must start on another node than n, because an operator has accepted the job's
+// data there. Node n may learn that before the heartbeats of the other node show it.
+func (m *facts) awaitsAccepted(job *app, n node.Name) bool {
+	chosen := job.data.Holder
+	service := m.placer(job)
+	if m.serviceOf(job) == nil || !job.data.Chosen || chosen == n || m.liveOwner(service) != "" || service.lastNode() == chosen {
+		return false
+	}
+	return m.reportOf(service, chosen).phase == PhaseUp && !m.failedOn(service, chosen) && !m.isDrained(chosen)
 }
 
 // holdsService reports whether the data of a job keeps its service from moving to node n. Once the service has left the job's

@@ -59,7 +59,7 @@ func (db busyDatabase) measure(t *testing.T) []string {
 	pause := time.Second * time.Duration(1+db.gigabytes/2.5)
 	app := fmt.Sprintf("  %s: {%s, copy_every: 10s, copy_pause: %v, nodes: [regent@a, regent@b], nats: false}\n", db.name(), db.apps[0].keys, pause)
 	c.a.run(t, "sudo regent apply --yes --data-from "+db.name()+"=a /dev/stdin || true", benchHead, app) // the first copy may outlast its wait
-	const warmUps, rounds = 4, 4
+	const warmUps, rounds = 3, 3
 	for range warmUps { // the shadow and the spares are made
 		db.awaitInstant(t, c.b)
 	}

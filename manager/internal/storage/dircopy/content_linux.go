@@ -44,11 +44,11 @@ type mapping struct {
 }
 
 // writersOf returns the processes that have mapped a file. On overlayfs and Btrfs, a file has two numbers for its device,
-// so its name counts too.
-func (m mappings) writersOf(path string, v version, device func() uint64) (pids []int) {
+// so its name counts too. A file with several names may be mapped under any of them.
+func (m mappings) writersOf(path string, v version, in dir) (pids []int) {
 	_, name := split(path)
 	for _, part := range m.inodes[v.inode] {
-		if part.name == strings.ReplaceAll(name, "\n", `\012`) || v.is(linked) || part.device == device() {
+		if part.name == strings.ReplaceAll(name, "\n", `\012`) || part.device == in.device() || v.is(linked) && !in.hasOneDevice() {
 			pids = append(pids, part.pid)
 		}
 	}
@@ -108,7 +108,7 @@ func (m mappings) doubts(f found, now time.Time) (traits int64) {
 	if v.ctime >= now.UnixNano()-int64(grain) {
 		traits |= fresh
 	}
-	if v.isRegular() && (len(m.writersOf(f.path, v, f.in.device)) > 0 || v.ctime >= m.at.UnixNano()-int64(writeTime)) {
+	if v.isRegular() && (len(m.writersOf(f.path, v, f.in)) > 0 || v.ctime >= m.at.UnixNano()-int64(writeTime)) {
 		traits |= restless
 	}
 	return traits

@@ -126,6 +126,13 @@ func (d dir) device() uint64 {
 	return uint64(s.Dev)
 }
 
+// hasOneDevice reports whether a mapping of a file is sure to have the same number for the device as the file.
+func (d dir) hasOneDevice() bool {
+	var s unix.Statfs_t
+	_ = unix.Fstatfs(int(d), &s) // then the type is unknown
+	return slices.Contains([]uint32{unix.EXT4_SUPER_MAGIC, unix.XFS_SUPER_MAGIC, unix.TMPFS_MAGIC}, uint32(s.Type))
+}
+
 func (d dir) names() ([]string, error) {
 	f, err := d.file(".")
 	if err != nil {

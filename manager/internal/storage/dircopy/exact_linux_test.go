@@ -3,6 +3,7 @@ package dircopy
 import (
 	"encoding/binary"
 	"os"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -283,4 +284,19 @@ func TestAFileThatIsRotatedDuringACopyIsNotMissed(t *testing.T) {
 		}
 	}
 	p.copyExactly()
+}
+
+func TestAMappingOnAnotherDeviceIsOfAnotherFile(t *testing.T) {
+	root, err := resolve(t.TempDir(), false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer root.close()
+	if !root.hasOneDevice() {
+		t.Skip("SKIPPED: needs ext4, XFS or tmpfs")
+	}
+	m := mappings{inodes: map[int64][]mapping{7: {{pid: 1, device: root.device() + 1, name: "zero"}, {pid: 2, device: root.device(), name: "twin"}}}}
+	if got := m.writersOf("file", version{inode: 7, traits: linked}, root); !slices.Equal(got, []int{2}) {
+		t.Errorf("the writers are %v", got)
+	}
 }

@@ -52,7 +52,7 @@ func (v *view) isYoung(file version) bool {
 
 // isRestless reports whether the content of a file may change without a new ctime.
 func (v *view) isRestless(it item) bool {
-	return it.isRegular() && (v.isYoung(it.version) || len(v.mapped.writersOf(it.path, it.version, v.data.device)) > 0)
+	return it.isRegular() && (v.isYoung(it.version) || len(v.mapped.writersOf(it.path, it.version, v.data)) > 0)
 }
 
 func (v *view) isRecent(it item) bool {

@@ -268,7 +268,7 @@ func (t *take) isDirect(it item) bool {
 // outlastsPause reports whether a file may change without a new ctime even while the app stands still.
 func (t *take) outlastsPause(v *view, it item) bool {
 	isOutside := func(pid int) bool { return !t.inside[pid] }
-	return t.isDirect(it) || slices.ContainsFunc(v.mapped.writersOf(it.path, it.version, v.data.device), isOutside)
+	return t.isDirect(it) || slices.ContainsFunc(v.mapped.writersOf(it.path, it.version, v.data), isOutside)
 }
 
 // mayDefer reports whether a pass leaves the large files to the pause that will follow, and so saves one reading of them.
@@ -283,7 +283,7 @@ func (t *take) mayDefer(p pass) bool {
 		for _, it := range v.busy {
 			f := v.files[it.inode]
 			isWritten = isWritten || it.ctime > recent
-			isMapped = isMapped || f != nil && f.changed && len(v.mapped.writersOf(it.path, it.version, v.data.device)) > 0
+			isMapped = isMapped || f != nil && f.changed && len(v.mapped.writersOf(it.path, it.version, v.data)) > 0
 		}
 	}
 	if _, why := t.limitFor(p, ""); why != nil {

@@ -10,7 +10,15 @@ import (
 
 // This file tells whether a package manager is at work on this machine.
 
-var locks = []string{"/var/lib/dpkg/lock-frontend", "/var/lib/dpkg/lock", "/var/lib/rpm/.rpm.lock", "/usr/lib/sysimage/rpm/.rpm.lock"}
+var (
+	rpmLocks = []string{"/var/lib/rpm/.rpm.lock", "/usr/lib/sysimage/rpm/.rpm.lock"}
+	locks    = append([]string{"/var/lib/dpkg/lock-frontend", "/var/lib/dpkg/lock"}, rpmLocks...)
+)
+
+// RPMWorks reports whether rpm is changing the system below a directory, which is "" for this machine.
+func RPMWorks(root string) bool {
+	return slices.ContainsFunc(rpmLocks, func(lock string) bool { return isLocked(root + lock) })
+}
 
 // Installing reports whether dpkg, apt or rpm has its lock. It takes no lock itself, and blocks if /var hangs.
 func Installing() bool { return slices.ContainsFunc(locks, isLocked) }

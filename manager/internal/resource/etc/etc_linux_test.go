@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/regent/regent/policy/standby"
 )
 
@@ -147,25 +149,45 @@ func TestDebianPackages(t *testing.T) {
 
 func TestAnUpgradeOfThePackageIsNoEdit(t *testing.T) {
 	needs(t, "dpkg-query")
-	const unitFile, conffile = "/lib/systemd/system/web.service", "/etc/web/web.conf"
+	const unitFile, conffile, ofUCF = "/lib/systemd/system/web.service", "/etc/web/web.conf", "/etc/web/more.conf"
 	m := newMachine(t, map[string]string{"/var/lib/dpkg/info/web.list": unitFile + "\n" + conffile + "\n"})
 	s := Service{Files: []string{unitFile}, Packaged: []string{unitFile}}
 	install := func(version string) {
 		m.write(unitFile, version)
 		m.write(conffile, version)
+		m.write(ofUCF, version)
+		m.write("/var/lib/ucf/hashfile", fmt.Sprintf("%x  %s\n", md5.Sum([]byte(version)), ofUCF))
 		m.write("/var/lib/dpkg/status", fmt.Sprintf("Package: web\nStatus: install ok installed\nVersion: %s\nArchitecture: all\nMaintainer: m\n"+
 			"Conffiles:\n %s %x\nDescription: d\n\n", version, conffile, md5.Sum([]byte(version))))
 	}
 	install("1")
 	m.find(s)
 	install("1.1")
-	if files := m.find(s); !files[unitFile].Generated || !files[conffile].Generated {
+	if files := m.find(s); !files[unitFile].Generated || !files[conffile].Generated || !files[ofUCF].Generated {
 		t.Errorf("the upgrade counts as an edit: %v", files)
 	}
 	for _, text := range []string{"an edit", "1.1"} { // the way back to the package's version is an edit too
-		if m.write(conffile, text); m.find(s)[conffile].Generated {
-			t.Errorf("%q counts as an upgrade", text)
+		for _, file := range []string{conffile, ofUCF} {
+			if m.write(file, text); m.find(s)[file].Generated {
+				t.Errorf("%q in %s counts as an upgrade", text, file)
+			}
 		}
+	}
+}
+
+func TestTheSearchWaitsForRPM(t *testing.T) {
+	m := newMachine(t, map[string]string{"/var/lib/rpm/.rpm.lock": ""})
+	m.find(web)
+	lock, err := os.OpenFile(m.Root+"/var/lib/rpm/.rpm.lock", os.O_RDWR, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = lock.Close() }()
+	if err := unix.FcntlFlock(lock.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_WRLCK}); err != nil {
+		t.Fatal(err)
+	}
+	if _, ok := m.Find(web); ok {
+		t.Error("the search does not wait for rpm")
 	}
 }
 

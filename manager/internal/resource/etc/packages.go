@@ -13,6 +13,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/regent/regent/internal/host/procinfo"
 )
 
 // Which paths in /etc belong to the packages of a service?
@@ -60,7 +62,7 @@ var asking sync.Mutex
 
 // settings returns the paths of the packages that own the files.
 func (p *packages) settings(root string, files []string) (_ []string, ok bool) {
-	if isDpkgAtWork(root) {
+	if isDpkgAtWork(root) || procinfo.RPMWorks(root) {
 		return nil, false
 	}
 	question, present := fmt.Sprint(files), []manager{}
@@ -76,7 +78,7 @@ func (p *packages) settings(root string, files []string) (_ []string, ok bool) {
 	asking.Lock()
 	defer asking.Unlock()
 	var paths, owned []string
-	digests := map[string]string{}
+	digests := digestsOfUCF(root)
 	for _, m := range present {
 		q := query{manager: m, root: root, found: digests}
 		paths = append(paths, q.settings(files)...)
@@ -88,6 +90,18 @@ func (p *packages) settings(root string, files []string) (_ []string, ok bool) {
 	slices.Sort(paths)
 	*p = packages{question, slices.Compact(paths), owned, digests}
 	return p.paths, true
+}
+
+// digestsOfUCF returns those of the files that packages manage with ucf, such as smb.conf. dpkg does not know these.
+func digestsOfUCF(root string) map[string]string {
+	digests := map[string]string{}
+	text, _ := os.ReadFile(root + "/var/lib/ucf/hashfile") // most systems have no ucf
+	for line := range strings.Lines(string(text)) {
+		if words := strings.Fields(line); len(words) == 2 {
+			digests[words[1]] = words[0]
+		}
+	}
+	return digests
 }
 
 // isDpkgAtWork keeps half an installation out of the baseline. A dpkg that was killed leaves its journal for good.

@@ -143,6 +143,7 @@ func (l *loader) file(name string, src []byte, parents []string) {
 	l.files, l.config.at.files = append(l.files, name), append(l.config.at.files, name)
 	l.size += len(src)
 	plain := tree.PlainText(src)
+	defer l.nameForeignFile(name, plain, len(l.errors))
 	switch err := tree.RefuseZeroBytes(name, plain); {
 	case l.size > SizeMax:
 		l.errorf(Position{File: name, Line: 1, Column: 1}, "the configuration is larger than %d MiB", SizeMax>>20)

@@ -92,7 +92,7 @@ func (d *decoder) finishApps(c *Config) {
 	}
 	var withoutCommand []string
 	for _, s := range c.Specs {
-		if !apps[s.App].Defined() && len(withoutCommand) < maxReports {
+		if !apps[s.App].HasWork() && len(withoutCommand) < maxReports {
 			withoutCommand = append(withoutCommand, string(s.App))
 		}
 	}

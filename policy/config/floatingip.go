@@ -24,6 +24,10 @@ type FloatingIP struct {
 // Defined reports whether the files say what to run. Otherwise a Go program must register the app.
 func (a App) Defined() bool { return a.HasProcesses() || len(a.FloatingIPs) > 0 || len(a.Mounts) > 0 }
 
+// HasWork reports whether a node has anything to do for the app, even if no Go program has registered it.
+// The key "announce" is enough for that. But it often belongs to an app in Go, so it gives the app no defaults of a command.
+func (a App) HasWork() bool { return a.Defined() || len(a.Announce.Command) > 0 }
+
 // floatingIPs returns the field for one entry or a list. An entry is an address, or a mapping.
 func floatingIPs(dst *[]FloatingIP) field {
 	format := func(ip FloatingIP) string {

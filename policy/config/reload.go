@@ -141,9 +141,9 @@ func (node Running) plan(files *Config, keepCleanups bool) Reload {
 			continue
 		}
 		a := *wanted
-		if old != nil && old.Defined() {
+		if old != nil && old.HasWork() {
 			a.Logs = old.Logs
-		} else if permitted, said := files.Permissions[name]; said && a.Defined() {
+		} else if permitted, said := files.Permissions[name]; said && a.HasWork() {
 			next.Permissions = put(next.Permissions, name, permitted)
 		}
 		next.Apps = append(next.Apps, a)
@@ -179,7 +179,7 @@ func (node Running) compareApp(old, wanted *App) (changes []Change) {
 		if strings.HasSuffix(key, ".env") {
 			c.Detail = join(Settings(a.Env).Differing(b.Env), func(name string) string { return name + " " + fromTo(a.Env[name], b.Env[name]) })
 		}
-		if Advice(key) != "" && old.Defined() {
+		if Advice(key) != "" && old.HasWork() {
 			c.Effect, c.Advice = NotApplied, Advice(key)
 		} else if needsRestart(key) && slices.Contains(node.Runs, old.Name) && !old.Schedule.IsSet() { // a job's run goes on
 			c.Effect = Restarts
@@ -205,7 +205,7 @@ func needsRestart(key string) bool {
 
 // hold returns why an app keeps its old definition. The Effect is empty if the app may change.
 func (node Running) hold(old, wanted *App, keepCleanups bool) Change {
-	losesCommand := old != nil && (wanted == nil || !wanted.Defined() && old.Defined())
+	losesCommand := old != nil && (wanted == nil || !wanted.HasWork() && old.HasWork())
 	switch {
 	case losesCommand && (slices.Contains(node.Started, old.Name) || slices.Contains(node.Runs, old.Name)):
 		return Change{Effect: NotApplied, Advice: fmt.Sprintf("The files no longer define %s, but it is started. To stop and remove it, run: regent apply", old.Name)}

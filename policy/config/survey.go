@@ -66,7 +66,7 @@ func (r Reload) Survey(used, files *Config, inGo func(policy.App) bool) Survey {
 		}
 	}
 	for _, a := range files.Apps {
-		if a.Defined() || inGo(a.Name) {
+		if a.HasWork() || inGo(a.Name) {
 			s.Apps = append(s.Apps, a.Name)
 		}
 		if a.OnEachNode {
@@ -81,7 +81,7 @@ func (r Reload) Survey(used, files *Config, inGo func(policy.App) bool) Survey {
 	}
 	heirs := findHeirs(used, files)
 	for _, a := range used.Apps {
-		if _, stays := slices.BinarySearch(s.Apps, a.Name); a.Defined() && !stays {
+		if _, stays := slices.BinarySearch(s.Apps, a.Name); a.HasWork() && !stays {
 			s.Dropped = append(s.Dropped, a.Name)
 			if heir := heirs.of(a); heir != "" {
 				s.Heirs = put(s.Heirs, a.Name, heir)

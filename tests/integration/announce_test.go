@@ -135,3 +135,25 @@ func TestARehearsalWaitsForAnnounce(t *testing.T) {
 	c.did("start node2", "start node1")
 	c.checkSays(0, "all is well")
 }
+
+func TestAnAppOfAnnounceAlone(t *testing.T) {
+	t.Parallel()
+	c := &cleaned{guarded: &guarded{host: newHost(t), nodes: map[string]*rig.Process{}}}
+	c.Write("clients", "")
+	c.clients = c.Configure("three.yaml", `lease: 70s
+servers: [node1@lxw]
+sync: {mandatory: [node1@lxw, node2@lxw], timeout: 60s}
+apps:
+  myapp:
+    announce: [sh, -c, "echo $REGENT_NODE >clients"]
+    eligible: {exec: [sh, -c, "! grep -qs $REGENT_NODE fail"], interval: 100ms}
+    nodes: [node1@lxw, node2@lxw]
+`, "node1@lxw", "node2@lxw")
+	c.client = c.clients["node1@lxw"]
+	c.boot("node1@lxw")
+	c.boot("node2@lxw")
+	c.clientsGoTo("node1@lxw")
+	c.checkSays(0, "all is well")
+	c.Write("fail", "node1@lxw")
+	c.clientsGoTo("node2@lxw")
+}

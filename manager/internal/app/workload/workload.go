@@ -78,7 +78,7 @@ func (w Workload) Refusal() error {
 }
 
 // Defined reports whether the node has anything to run or to hold for the app.
-func (w Workload) Defined() bool { return w.def.Defined() || w.def.InGo != nil }
+func (w Workload) Defined() bool { return w.def.HasWork() || w.def.InGo != nil }
 
 // HasProcesses reports whether the body runs outside the node's process. Its start then writes into the data directory.
 func (w Workload) HasProcesses() bool {

@@ -57,6 +57,9 @@ func (c Checks) HealthGrace() time.Duration {
 // ErrNotChecked means that the node has a problem, such as a full disk. The app may be healthy.
 var ErrNotChecked = errors.New("the node could not run the check")
 
+// ErrRecovering means that a check has failed because of a recovery, which a restart would only make begin anew.
+var ErrRecovering = errors.New("it may still recover its data")
+
 // Health is what the health checks of one instance have found. Before the first check it is zero.
 type Health struct {
 	Passed   bool          // at least one check has passed
@@ -73,6 +76,8 @@ func (c Checks) CountHealth(h Health, result error, now time.Duration) (_ Health
 		h = Health{Passed: true, WorkedAt: now}
 	case errors.Is(result, ErrNotChecked):
 		h.Problem = "health unknown: " + result.Error()
+	case errors.Is(result, ErrRecovering):
+		h.Failures, h.Problem = 0, result.Error()
 	case !h.Passed && now < c.HealthGrace():
 		h.Problem = "no health check has passed yet: " + result.Error()
 	default:

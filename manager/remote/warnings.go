@@ -88,7 +88,7 @@ var stoppingVerbs = []string{
 }
 
 // foretold are the remarks whose cause a command has named before its request.
-var foretold = []trouble.Kind{trouble.Adopting, trouble.Stopped, trouble.Unstarted, trouble.Unreleased, trouble.Storage}
+var foretold = []trouble.Kind{trouble.Adopting, trouble.Stopped, trouble.Unstarted, trouble.Unreleased, trouble.Storage, trouble.Trap}
 
 // watchRemarks is called before node n gets a request. done() then warns of what the nodes have noticed since, such as a killed app.
 func (c *Command) watchRemarks(ctx context.Context, n node.Name, r service.Request) (done func()) {

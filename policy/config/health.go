@@ -45,7 +45,7 @@ func retries(c *policy.Check) key {
 // replace its kind.
 func appCheck(c *policy.Check, hasNotify bool, more ...key) field {
 	kinds := []key{
-		{"http", httpURL(&c.HTTP), "A GET must return a status from 200 to 399."},
+		{"http", httpURL(&c.HTTP), "A GET must return a status from 200 to 399. `health` also accepts [a refusal of the host's name](apps.md#how-do-i-know-that-an-app-works)."},
 		{"tcp", hostPort(&c.TCP).before(defaultToLocalhost), "The address must accept a connection."},
 		{"exec", command(&c.Exec), "The command must exit with 0."},
 		{"notify", boolean(&c.Notify).printIfUnset(func() bool { return !c.Notify }, ""), "The app must send `READY=1` for `ready`, or `WATCHDOG=1` for `health`."},

@@ -273,7 +273,7 @@ func (a *App) keys() []key {
 		{"type", oneOf(&a.Type, policy.Permanent, policy.Transient, policy.Temporary).before(notePlace(a, "type")),
 			"As in Erlang, the node exits if a `permanent` app ends or a `transient` app crashes. `on_crash_loop` overrides that."},
 		{"ready", appCheck(&a.Checks.Ready, true), "The start is complete when this [check](#checks) passes."},
-		{"start_timeout", autoDuration(&a.Checks.StartTimeout, time.Millisecond), "A longer start fails. `auto` is 30 s with `ready`, and otherwise five minutes. A unit gets at least its `TimeoutStartSec`."},
+		{"start_timeout", autoDuration(&a.Checks.StartTimeout, time.Millisecond), "A longer start fails. `auto` is 30 s with `ready`, and otherwise five minutes. A unit gets at least its `TimeoutStartSec`, and [a database](apps.md#what-if-a-recovery-takes-long) has no limit."},
 		{"health", appCheck(&a.Checks.Health, true, retries(&a.Checks.Health)), "An app that fails this [check](#checks) restarts or moves."},
 		{"eligible", appCheck(&a.Checks.Eligible, false, retries(&a.Checks.Eligible)), "A node that fails this [check](#checks) does not run the app."},
 		{"stop", inline([]key{

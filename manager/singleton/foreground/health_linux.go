@@ -150,7 +150,7 @@ func (w *warden) startHealth() {
 	if w.endHealth = cancel; !w.Checks.Health.IsSet() {
 		return
 	}
-	probe := run.NetworkProbe(w.Checks.Health)
+	probe := run.HealthProbe(w.Checks.Health)
 	if args := w.Checks.Health.Exec; len(args) > 0 {
 		w.check = execCheck{args: args, env: w.environment(), inLoop: w.calls, busy: make(chan struct{}, 1)}
 		probe = w.check.probe

@@ -103,6 +103,18 @@ func (a App) changesWithHost(name string) bool {
 	return !a.Settings.fixesNode(found[1]) && !a.Settings.fixesHost(found[2])
 }
 
+// SettingsOfRelease returns the patterns of the files in which a release of Erlang or Elixir names its node.
+// Such a release is started by a script in its directory bin.
+func SettingsOfRelease(args []string) (patterns []string) {
+	for _, arg := range args {
+		if bin := path.Dir(arg); path.IsAbs(bin) && path.Base(bin) == "bin" {
+			versions := path.Join(path.Dir(bin), "releases", "*")
+			patterns = append(patterns, path.Join(versions, "vm.args*"), path.Join(versions, "env.sh"))
+		}
+	}
+	return patterns
+}
+
 // fixesNode reports whether the settings spell a node's name out, as in rabbit@localhost. rabbit@$HOSTNAME does not count.
 func (s Settings) fixesNode(name string) bool {
 	return s.matches(`(^|[\s=:"'])` + regexp.QuoteMeta(name) + `@[\w.-]+($|[\s"',}\]])`)

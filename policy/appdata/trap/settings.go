@@ -1,6 +1,7 @@
 package trap
 
 import (
+	"cmp"
 	"path"
 	"regexp"
 	"slices"
@@ -41,9 +42,10 @@ func Included(file, line string) string {
 	return pattern
 }
 
-// value returns the last value of a key, also in the forms --key and RABBITMQ_KEY. It is empty if there is none.
+// value returns the last value of a key, also in the forms --key, -c key and RABBITMQ_KEY, and as an item of a list in YAML.
+// It is empty if there is none.
 func (s Settings) value(key string) string {
-	pattern := regexp.MustCompile(`(?:^|^export |\s--|RABBITMQ_)` + key + `[\s=:]+(""|''|["']?[^\s"']+)`)
+	pattern := regexp.MustCompile(`(?:^|^export |^- ["']?|\s--|\s-c |-c["']?, *["']?|RABBITMQ_)` + key + `[\s=:]+(""|''|["']?[^\s"']+)`)
 	for _, line := range slices.Backward(s) {
 		if found := pattern.FindStringSubmatch(line); found != nil {
 			if text := strings.Trim(found[1], `"'`); text != "" {
@@ -57,6 +59,20 @@ func (s Settings) value(key string) string {
 
 // emptyValue is the value of a key that is set to nothing.
 const emptyValue = `""`
+
+func (s Settings) isSet(key string) bool {
+	value := s.value(key)
+	return value != "" && value != emptyValue
+}
+
+// CommandLine returns a command as a line of the settings.
+func CommandLine(args []string) string {
+	words := make([]string, len(args))
+	for i, arg := range args {
+		words[i] = cmp.Or(arg, emptyValue)
+	}
+	return strings.Join(words, " ")
+}
 
 func (s Settings) matches(pattern string) bool {
 	return slices.ContainsFunc(s, regexp.MustCompile(pattern).MatchString)

@@ -15,6 +15,7 @@ type App struct {
 	Host     string
 
 	Commands, Before [][]string // of a unit: ExecStart and ExecStartPre
+	Health           []string   // the command of its health check
 
 	Dirs   []string          // the directories near the top of the app's data for which MayNameHost is true
 	Mnesia map[string][]byte // the beginning of each file Schema there, by its directory
@@ -29,6 +30,7 @@ type App struct {
 type Findings struct {
 	Empty    []string // why the app would start on a standby without its data
 	Stranded []string // the directories with that data
+	Alarms   []string // what would do harm in a recovery or after a failover; they fail the check
 	Notes    []string // what only "regent apply" says
 }
 
@@ -46,6 +48,14 @@ func (f Findings) Remark() string {
 	return f.Empty[0]
 }
 
+// Alarm returns the first alarm, or "".
+func (f Findings) Alarm() string {
+	if len(f.Alarms) == 0 {
+		return ""
+	}
+	return f.Alarms[0]
+}
+
 // Judge returns the traps that are not cured.
 func Judge(a App) (f Findings) {
 	if len(a.State) > 0 {
@@ -55,7 +65,7 @@ func Judge(a App) (f Findings) {
 		f.Stranded = append(f.Stranded, p.Path)
 	}
 	var traps []trap
-	for _, t := range slices.Concat(a.Service.traps, trapsOfAnyUnit) {
+	for _, t := range slices.Concat(a.Service.traps, trapsOfAnyApp, postgresTraps) {
 		if t.isOpen(a) {
 			traps = append(traps, t)
 		}
@@ -73,14 +83,18 @@ func Judge(a App) (f Findings) {
 		traps = slices.Delete(traps, own, own+1)
 	case isSure:
 		f.Empty = append(f.Empty, fmt.Sprintf("its data %q belongs to the Erlang node %s, so it would not load on a host with another name. "+
-			"Write that whole name into the app's command or variables, as in -sname %[2]s, or set hostname in a Compose file. "+
-			"If the app no longer uses that directory, move it out of the data", dir, name))
+			"Write that whole name into the app's command, variables or vm.args, as in -sname %[2]s, or set hostname in a Compose file. "+
+			"If the app no longer uses that directory, move it out of the data. See docs/erlang.md", dir, name))
 	case dir != "" && own < 0:
 		f.Notes = append(f.Notes, fmt.Sprintf("its data %q has the name of this machine. "+
 			"If the app takes that name from the machine, it starts empty on another one, so set a fixed name in its settings", dir))
 	}
 	for _, t := range traps {
-		f.Notes = append(f.Notes, t.text)
+		if t.isAlarm {
+			f.Alarms = append(f.Alarms, t.text)
+		} else {
+			f.Notes = append(f.Notes, t.text)
+		}
 	}
 	return f
 }

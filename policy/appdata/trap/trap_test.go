@@ -35,6 +35,11 @@ func TestATrapIsNamedUntilItIsCured(t *testing.T) {
 		{"smbd.service", "   netbios name = a", "/var/lib/samba", ""},
 		{"dovecot.service", "mail_location = maildir:~/Maildir", "/var/mail", "mail_location"},
 		{"redis-exporter.service", "", "", ""},
+		{"valkey.service", "appendonly no", "", "valkey-cli config set"},
+		{"smb.service", "", "/var/lib/samba", "netbios name"},
+		{"named.service", `directory "/var/named";`, "/var/named", ""},
+		{"named.service", `directory "/var/named";`, "/var/cache/bind", "DNSSEC"},
+		{"slapd.service", "olcDbDirectory: /var/lib/ldap", "/etc/openldap", ""},
 	} {
 		inData := func(file string) bool { return c.data != "" && strings.HasPrefix(file, c.data) }
 		f := Judge(App{Service: Find(c.unit), Settings: Lines(c.settings), Host: "a", Moves: inData, Copies: inData})
@@ -123,6 +128,8 @@ func TestTheSettingsSayWhereTheStateIs(t *testing.T) {
 		{"mosquitto.service", "", ""},
 		{"mariadb.service", "datadir    = /srv/db", "/srv/db"},
 		{"postgresql@15-main.service", "data_directory = '/srv/pg'\t\t# another directory", "/srv/pg"},
+		{"postgresql-16.service", "PGDATA=/var/lib/pgsql/16/data/", "/var/lib/pgsql/16/data"},
+		{"valkey-server.service", "", "/var/lib/valkey"},
 		{"nginx.service", "dir /srv", ""},
 	} {
 		if got, _ := Find(c.unit).State(Lines(c.settings)); got != c.want {
@@ -131,5 +138,22 @@ func TestTheSettingsSayWhereTheStateIs(t *testing.T) {
 	}
 	if got := Find("postgresql@15-main.service").SettingsFile(nil); got != "/etc/postgresql/15/main/postgresql.conf" {
 		t.Errorf("PostgreSQL has its settings in %s", got)
+	}
+}
+
+func TestAServiceIsKnownByItsProgram(t *testing.T) {
+	for _, c := range []struct{ command, settings, note string }{
+		{"/usr/sbin/smbd --foreground", "/etc/samba/smb.conf", "netbios name"},
+		{"/opt/bin/valkey-server /opt/cache.conf", "/opt/cache.conf", "saves rarely"},
+		{"redis-server --port 7000", "", "saves rarely"},
+		{"/usr/bin/shop --cache redis-server", "", ""},
+	} {
+		args := strings.Fields(c.command)
+		s := Identify([]string{"own.service"}, [][]string{args})
+		notes := strings.Join(Judge(App{Service: s, Host: "a", Moves: func(string) bool { return true }}).Notes, "\n")
+		dir, patterns := s.State(nil)
+		if s.SettingsFile(args) != c.settings || !strings.Contains(notes, c.note) || c.note == "" && notes != "" || dir != "" || len(patterns) > 0 {
+			t.Errorf("%+v: got %q, %q, and the state %q %q", c, s.SettingsFile(args), notes, dir, patterns)
+		}
 	}
 }

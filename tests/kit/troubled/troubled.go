@@ -203,6 +203,7 @@ var examples = map[trouble.Kind]func(cluster){
 	trouble.PortTaken:    remark(trouble.PortTaken),
 	trouble.Stray:        remark(trouble.Stray),
 	trouble.Container:    remark(trouble.Container),
+	trouble.Trap:         remark(trouble.Trap),
 	trouble.Escapes:      remark(trouble.Escapes),
 	trouble.Storage:      remark(trouble.Storage),
 	trouble.Timer:        remark(trouble.Timer),

@@ -108,28 +108,28 @@ func (r *Reloader) remarkStorageOf(w *watched) {
 
 // remarkInstance brings the remark and the state machine up to date. It may hang.
 func (r *Reloader) remarkInstance(c *config.Config, app workload.Definition, w *watched) {
-	if text, ok := r.lookAtInstance(app, w); ok {
-		r.remark(c, app.Name, text)
+	if found, ok := r.lookAtInstance(app, w); ok {
+		r.remark(c, app.Name, found)
 	}
 }
 
-func (r *Reloader) lookAtInstance(app workload.Definition, w *watched) (remark string, ok bool) {
+func (r *Reloader) lookAtInstance(app workload.Definition, w *watched) (_ storageVerdict, ok bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.update(app)
 	found, ok := r.judgeStorage(app, w.traces)
 	switch {
 	case !ok:
-		return "", false
+		return storageVerdict{}, false
 	case len(found.stranded) > 0:
 	case !slices.Equal(app.Data, w.started.Data): // new directories in "data" protect nothing until a start has stamped them
-		return found.text, true
+		return found, true
 	case w.instance.Ending().Err() != nil || async.Closed(w.instance.Gone()): // it has closed its files, and may have lost its disk
-		return "", false
+		return storageVerdict{}, false
 	}
 	w.traces.Found = found.stranded
 	r.Agent.Post(machine.StateFound{App: app.Name, Dirs: found.stranded, Since: policy.TimeOf(w.traces.Since)})
-	return found.text, true
+	return found, true
 }
 
 // update notes the present processes. The caller holds w.mu.

@@ -105,23 +105,29 @@ func (r *Reloader) remarkStorage(c *config.Config, app workload.Definition) {
 	traces := r.earlierTraces(app.Name)
 	traces.Thorough = len(traces.Found) > 0 // on a standby, only "regent apply" needs the search
 	if found, ok := r.judgeStorage(app, traces); ok {
-		r.remark(c, app.Name, found.text)
+		r.remark(c, app.Name, found)
 	}
 }
 
 // remark drops the result of a look that a reload has overtaken.
-func (r *Reloader) remark(c *config.Config, app policy.App, text string) {
+func (r *Reloader) remark(c *config.Config, app policy.App, found storageVerdict) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if c == r.Agent.Config() {
-		r.Runners.Remark(trouble.Trouble{App: app, Kind: trouble.Storage, Text: text})
+		r.showVerdict(app, found)
 	}
+}
+
+func (r *Reloader) showVerdict(app policy.App, found storageVerdict) {
+	r.Runners.Remark(trouble.Trouble{App: app, Kind: trouble.Storage, Text: found.text})
+	r.Runners.Remark(trouble.Trouble{App: app, Kind: trouble.Trap, Text: found.alarm})
 }
 
 // storageVerdict is the result of a look at one app.
 type storageVerdict struct {
 	text     string   // of the remark
 	stranded []string // what would stay behind
+	alarm    string   // see trap.Findings
 }
 
 // judgeStorage fails while Docker or systemd does not answer, so that the old remark stays.
@@ -132,10 +138,10 @@ func (r *Reloader) judgeStorage(app workload.Definition, traces workload.Traces)
 		if err != nil {
 			return storageVerdict{}, errors.Is(err, fs.ErrNotExist) && r.watchedOf(app.Name) == nil // a file may have left with the app's disk
 		}
-		gaps = storageVerdict{found.Remark(), found.Stranded()}
+		gaps = storageVerdict{text: found.Remark(), stranded: found.Stranded()}
 	}
 	found, ok := r.trapsOf(app, traces)
-	return storageVerdict{cmp.Or(gaps.text, found.Remark()), slices.Concat(gaps.stranded, found.Stranded)}, ok
+	return storageVerdict{cmp.Or(gaps.text, found.Remark()), slices.Concat(gaps.stranded, found.Stranded), found.Alarm()}, ok
 }
 
 // renewStorage begins to bring the remarks up to date after a reload. The caller holds r.mu, and calls await() without it.
@@ -143,7 +149,7 @@ func (r *Reloader) renewStorage(old, next *config.Config) (await func(context.Co
 	apps := r.withStorageIn(next)
 	for _, app := range r.withStorageIn(old) {
 		if !slices.ContainsFunc(apps, func(a config.App) bool { return a.Name == app.Name }) {
-			r.Runners.Remark(trouble.Trouble{App: app.Name, Kind: trouble.Storage})
+			r.showVerdict(app.Name, storageVerdict{})
 		}
 	}
 	r.forgetEscapes(next)

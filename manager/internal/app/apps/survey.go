@@ -50,7 +50,7 @@ func (r *Reloader) survey(files *config.Config, plan config.Reload) *config.Surv
 	}
 	for app, found := range findings {
 		s.Refuse(app, found.Empty...)
-		addWarnings(&s, app, found.Notes...)
+		addWarnings(&s, app, slices.Concat(found.Alarms, found.Notes)...)
 	}
 	r.surveyRefusals(&s, files)
 	return &s

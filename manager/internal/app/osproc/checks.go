@@ -12,9 +12,11 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/host/procinfo"
 	"github.com/regent/regent/manager/internal/app/run"
 	"github.com/regent/regent/manager/local/samehost"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/appdata/trap"
 )
 
 // startChecks prepares the checks of an instance, and adds their variables to the execCall. end() returns
@@ -34,18 +36,28 @@ func (r *Runner) startChecks(i *run.Instance, s run.Start, login NATS, id identi
 		call.setenv("WATCHDOG_USEC", fmt.Sprint(checks.Health.Interval.Microseconds()))
 	}
 	commands := &execChecks{runner: r, instance: i.Ending(), start: s, recordAs: s.App, kind: policy.ExcerptCheck, login: login, id: id, busy: make(chan struct{}, 1)}
-	probe := func(c policy.Check, message string) run.Probe {
+	probe := func(c policy.Check, message string, byNetwork func(policy.Check) run.Probe) run.Probe {
 		if c.Notify {
 			return socket.expect(message)
 		}
-		return commands.probeOf(c)
+		return commands.probeOf(c, byNetwork)
 	}
-	i.Watch(r.Command.body().checks(probe(checks.Ready, messageReady), probe(checks.Health, messageAlive)))
+	ready, health := probe(checks.Ready, messageReady, run.NetworkProbe), probe(checks.Health, messageAlive, run.HealthProbe)
+	i.Watch(r.Command.body().checks(ready, health))
 	return func() {
 		i.EndChecks()
 		commands.awaitLast(i)
 		socket.close()
 	}, nil
+}
+
+// recoveryOf looks at the processes of an instance.
+func (r *Runner) recoveryOf(pids []int) trap.Recovery {
+	processes := make([]trap.Process, len(pids))
+	for i, pid := range pids {
+		processes[i] = trap.Process{Name: procinfo.Name(pid), Title: func() string { return procinfo.CommandLine(pid) }}
+	}
+	return trap.RecoveryOf(processes, len(r.Command.Data) > 0 || len(r.Command.Mounts) > 0)
 }
 
 // Watch repeats a check that belongs to no instance, until ctx ends. The check's processes are recorded under
@@ -56,7 +68,7 @@ func (r *Runner) Watch(ctx context.Context, c policy.Check, s run.Start, report 
 	if len(c.Exec) == 0 { // an earlier check may have been a command
 		r.Excerpts.keep(policy.ExcerptEligible, "")
 	}
-	probe := commands.probeOf(c)
+	probe := commands.probeOf(c, run.NetworkProbe)
 	if len(c.Exec) > 0 && noUser != nil {
 		probe = func(context.Context) error { return noUser }
 	}
@@ -64,14 +76,14 @@ func (r *Runner) Watch(ctx context.Context, c policy.Check, s run.Start, report 
 	_ = samehost.AwaitDisk(time.Second, func() error { commands.busy <- struct{}{}; return nil }) // the last attempt is being killed
 }
 
-func (e *execChecks) probeOf(c policy.Check) run.Probe {
+func (e *execChecks) probeOf(c policy.Check, byNetwork func(policy.Check) run.Probe) run.Probe {
 	if len(c.Exec) > 0 {
 		return func(ctx context.Context) error { return e.probe(ctx, c.Exec) }
 	}
 	if c.CAFile != "" && !filepath.IsAbs(c.CAFile) {
 		c.CAFile = filepath.Join(e.runner.Command.Dir, c.CAFile)
 	}
-	return run.NetworkProbe(c)
+	return byNetwork(c)
 }
 
 func (c *execCall) setenv(name, value string) {

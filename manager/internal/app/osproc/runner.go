@@ -33,6 +33,7 @@ import (
 	"github.com/regent/regent/manager/internal/app/run"
 	"github.com/regent/regent/manager/local/samehost"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/appdata/trap"
 )
 
 // Runner starts instances of one command. It implements run.Runner.
@@ -172,6 +173,7 @@ func (r *Runner) supervise(i *run.Instance, s run.Start, c *child, call execCall
 	if f := b.freezer(c, pauses.IsWanted()); f != nil {
 		forbidFreeze = i.AllowFreeze(f)
 	}
+	i.AllowRecovery(r.Command.Checks, func() trap.Recovery { return r.recoveryOf(b.processes(c)) })
 	if err := r.startBody(i, b, c, call); err != nil {
 		forbidFreeze()
 		return run.Result{StopErr: b.stopError(c.killAndReap())}, err

@@ -71,7 +71,7 @@ func (g Go) Start(s Start) *Instance {
 			kill(fenced(cause))
 			go g.abortIfStuck(i, s.App)
 		})
-		i.Watch(g.Checks, NetworkProbe(g.Checks.Ready), NetworkProbe(g.Checks.Health))
+		i.Watch(g.Checks, NetworkProbe(g.Checks.Ready), HealthProbe(g.Checks.Health))
 		a := &goApp{instance: i, start: s, log: g.Log, untilKill: untilKill, endProcesses: func() {}}
 		a.ctx, a.cancel = context.WithCancelCause(untilKill)
 		if err := a.startWith(g); err != nil {

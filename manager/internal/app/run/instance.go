@@ -107,6 +107,7 @@ type Instance struct {
 
 	interruption   atomic.Pointer[interruption] // see AllowInterruptions
 	wasInterrupted atomic.Bool
+	recovery       atomic.Pointer[recoveryWatch] // see AllowRecovery
 	replaced       chan string
 
 	launched              time.Time

@@ -54,7 +54,7 @@ func (i *Instance) pausesChecks() bool {
 func (i *Instance) sitOut(ctx context.Context) bool {
 	for begin := time.Now(); i.pausesChecks() && async.Sleep(ctx, 100*time.Millisecond); {
 		i.wasInterrupted.Store(true)
-		if limit := i.interruption.Load().limit; time.Since(begin) > limit {
+		if limit := i.interruption.Load().limit; time.Since(begin) > limit && !i.mayStillLoad() {
 			i.MarkUnhealthy("it was interrupted, and has not come back within " + limit.String())
 		}
 	}

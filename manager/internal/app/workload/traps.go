@@ -51,7 +51,7 @@ func (w Workload) Traps(isFirst bool, traces Traces) (_ trap.Findings, ok bool) 
 
 // awaitsSettings reports whether a disk or the first copy will bring the service's settings, and so perhaps a cure.
 func (w Workload) awaitsSettings(outline systemdunit.Outline, isFirst bool) bool {
-	file := trap.Find(outline.Names...).SettingsFile(slices.Concat(outline.Commands...))
+	file := w.def.service(outline).SettingsFile(w.def.arguments(outline))
 	if file == "" {
 		return false
 	}
@@ -67,34 +67,49 @@ func (w Workload) trapsOf(outline systemdunit.Outline, host string, traces Trace
 	ctx, cancel := context.WithTimeout(context.Background(), trapSearchMax)
 	defer cancel()
 	d := w.def
-	a := trap.App{Service: trap.Find(outline.Names...), Host: host, Commands: outline.Commands, Before: outline.Before, Copies: w.isCopied}
+	a := trap.App{Service: d.service(outline), Host: host, Commands: outline.Commands, Before: outline.Before, Health: d.Checks.Health.Exec, Copies: w.isCopied}
 	a.Moves = func(dir string) bool { return d.movesWithApp(dir) || d.isDisposable(dir) }
-	a.Settings = d.trapSettings(a.Service, outline)
 	if d.Schedule.IsSet() { // what a job writes is no state
+		a.Settings = d.trapSettings(a.Service, outline, nil)
 		return trap.Judge(a)
 	}
 	a.Keys = trap.Keys{Data: d.Data, Disposable: d.Disposable, Copies: d.CopyEvery > 0}
 	inData := w.glanceAtData(ctx, host)
+	a.Settings = d.trapSettings(a.Service, outline, inData.settings)
 	a.Dirs, a.Mnesia = inData.named, inData.mnesia
 	traces.links = inData.links
 	a.State = w.stateLeftBehind(ctx, a, outline, traces)
 	return trap.Judge(a)
 }
 
-func (d Definition) trapSettings(service trap.Service, outline systemdunit.Outline) (all trap.Settings) {
-	files := append([]string{service.EarlierSettings(), service.SettingsFile(slices.Concat(outline.Commands...))}, outline.EnvFiles...)
+func (d Definition) commands(outline systemdunit.Outline) [][]string {
+	return append(slices.Clone(outline.Commands), d.Command)
+}
+
+func (d Definition) arguments(outline systemdunit.Outline) []string {
+	return slices.Concat(d.commands(outline)...)
+}
+
+func (d Definition) service(outline systemdunit.Outline) trap.Service {
+	return trap.Identify(outline.Names, d.commands(outline))
+}
+
+// trapSettings reads the files of the service, and then those that lie in its data.
+func (d Definition) trapSettings(service trap.Service, outline systemdunit.Outline, inData []string) (all trap.Settings) {
+	files := []string{service.EarlierSettings(), service.SettingsFile(d.arguments(outline))}
+	files = slices.Concat(files, outline.EnvFiles, trap.SettingsOfRelease(d.arguments(outline)))
 	if d.Compose != "" {
 		files = []string{d.Compose, filepath.Join(filepath.Dir(d.Compose), ".env")}
 	}
-	for _, pattern := range files {
+	for _, pattern := range append(files, inData...) {
 		all = append(all, readSettings(pattern, includesMax)...)
 	}
 	all = append(all, outline.Env...)
 	for _, name := range slices.Sorted(maps.Keys(d.Env)) {
 		all = append(all, name+"="+d.Env[name])
 	}
-	for _, command := range append(slices.Clone(outline.Commands), d.Command) {
-		all = append(all, strings.Join(command, " "))
+	for _, command := range d.commands(outline) {
+		all = append(all, trap.CommandLine(command))
 	}
 	return all
 }
@@ -124,6 +139,8 @@ type dataGlance struct {
 	named  []string          // see trap.App.Dirs
 	mnesia map[string][]byte // see trap.App.Mnesia
 	links  []string
+
+	settings []string // the files of each PostgreSQL
 }
 
 func (w Workload) glanceAtData(ctx context.Context, host string) dataGlance {
@@ -143,6 +160,9 @@ func (w Workload) glanceAtData(ctx context.Context, host string) dataGlance {
 	storage.Glance(ctx, tops, func(path string, entry fs.DirEntry) {
 		if entry.Name() == trap.Schema && entry.Type().IsRegular() {
 			g.mnesia[filepath.Dir(path)] = storage.ReadBeginning(path, settingsSizeMax)
+		}
+		if dir := filepath.Dir(path); entry.Name() == trap.AutoSettings {
+			g.settings = append(g.settings, filepath.Join(dir, trap.LoginSettings), filepath.Join(dir, trap.MainSettings), path)
 		}
 		if entry.Type() == fs.ModeSymlink {
 			g.links = append(g.links, path)

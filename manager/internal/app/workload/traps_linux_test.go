@@ -16,7 +16,10 @@ func TestAnAppThatWouldStartEmptyIsFound(t *testing.T) {
 	const (
 		plain    = "app: {unit: x.service, nodes: [n@a, n@b]}"
 		withData = "app: {unit: x.service, nodes: [n@a, n@b], data: ~/data}"
+
+		withCopies = "app: {unit: x.service, nodes: [n@a, n@b], data: ~/data, copy_every: 10s}"
 	)
+	release := systemdunit.Outline{Commands: [][]string{{"sh", "~/store/bin/store"}}}
 	own := systemdunit.Outline{StateDirs: []string{"~/state"}}
 	redis := systemdunit.Outline{Names: []string{"cache.service", "redis-server@x.service"}, Commands: [][]string{{"redis-server", "~/redis.conf"}}}
 	for name, c := range map[string]struct {
@@ -49,6 +52,9 @@ func TestAnAppThatWouldStartEmptyIsFound(t *testing.T) {
 		"what a job writes":    {"app: {unit: x.service, nodes: [n@a, n@b], schedule: '0 3 * * *'}", own, []string{"state/x=1"}, ""},
 		"a part in the data":   {"app: {unit: x.service, nodes: [n@a, n@b], data: ~/state/a}", own, []string{"state/a/x=1", "state/b/x=1"}, "its state in ~/state/b "},
 		"Mnesia's schema":      {withData, own, []string{"data/schema.DAT=w\x08store@dbj"}, "store@db"},
+		"a name in vm.args":    {withData, release, []string{"data/schema.DAT=w\x08store@dbj", "store/releases/1.0/vm.args=-sname store@db"}, ""},
+		"half a name there":    {withData, release, []string{"data/schema.DAT=w\x08store@dbj", "store/releases/1.0/vm.args=-sname store"}, "store@db"},
+		"ALTER SYSTEM":         {withCopies, own, []string{"data/pg/postgresql.conf=archive_mode = off", "data/pg/postgresql.auto.conf=archive_mode = 'on'"}, "archiving"},
 		"data of another app":  {plain + ", db: {command: [x], nodes: [n@a, n@b], data: ~/state}", own, []string{"state/x=1"}, "~/state"},
 		"a known service":      {withData, redis, []string{"redis.conf=dir ~/state", "state/.keep="}, "its state in ~/state "},
 		"an included file":     {withData, redis, []string{"redis.conf=dir ~/state\ninclude ~/*.conf", "z.conf=dir ~/data", "state/x=1", "data/x=1"}, ""},
@@ -81,7 +87,8 @@ func TestAnAppThatWouldStartEmptyIsFound(t *testing.T) {
 			for _, command := range c.outline.Commands {
 				outline.Commands = append(outline.Commands, []string{command[0], inTop(command[1])})
 			}
-			got := strings.Join(Of(Definition{App: *app, Config: files}).trapsOf(outline, "db", Traces{}).Empty, "\n")
+			found := Of(Definition{App: *app, Config: files}).trapsOf(outline, "db", Traces{})
+			got := strings.Join(append(found.Empty, found.Alarms...), "\n")
 			if !strings.Contains(got, inTop(c.want)) || c.want == "" && got != "" {
 				t.Errorf("got %q, want %q", got, c.want)
 			}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/regent/regent/manager/internal/resource/systemd"
 	"github.com/regent/regent/manager/local/samehost"
+	"github.com/regent/regent/policy/appdata/trap"
 	"github.com/regent/regent/policy/resource/service"
 )
 
@@ -27,6 +28,9 @@ Restart=no
 EnvironmentFile=-%[4]s
 EnvironmentFile=-%[5]s
 `
+
+	// recoveryLine keeps systemd from killing a database that recovers or loads its data. The key start_timeout still sets a limit.
+	recoveryLine = "TimeoutStartSec=infinity\n"
 )
 
 // The files of a oneshot unit.
@@ -43,12 +47,15 @@ func freeCommand(name string) string {
 }
 
 // gate says which parts a drop-in has.
-type gate struct{ isJob, hasCondition bool }
+type gate struct{ isJob, hasCondition, isDatabase bool }
 
 // write installs the files of the gate. The caller makes systemd read them.
 func (g gate) write(name string) (changed bool, err error) {
 	text := fmt.Sprintf(dropInFormat, name, systemd.Gate.Of(name), systemd.SliceOf(name), systemd.Variables.Of(name), bolt.Of(name),
 		freeCommand(name), systemd.ExplainBlock("%n"))
+	if g.isDatabase {
+		text += recoveryLine
+	}
 	text += markLine(name)
 	if g.isJob {
 		text += fmt.Sprintf(onceFormat, systemd.Condition.Of(name))
@@ -71,7 +78,9 @@ func (s conn) installGate(isJob bool) (service.State, error) {
 	if err != nil || st.Load == "loaded" && refusalOf(st, s.Name, isJob) != nil { // a missing unit gets a gate, because its installation starts it
 		return st, cmp.Or(err, refusalOf(st, s.Name, isJob))
 	}
-	changed, err := gate{isJob: isJob, hasCondition: isJob || st.IsOneshot() || st.Load != "loaded"}.write(s.Name)
+	g := gate{isJob: isJob, hasCondition: isJob || st.IsOneshot() || st.Load != "loaded"}
+	g.isDatabase = !g.hasCondition && trap.StartsDatabase(st.Commands)
+	changed, err := g.write(s.Name)
 	if err != nil {
 		return st, err
 	}

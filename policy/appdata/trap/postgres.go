@@ -1,0 +1,61 @@
+package trap
+
+// A failover takes PostgreSQL back to its last copy. After a plain crash recovery, it would write other content under the names
+// of log files that an archive or a replica has already. Only a recovery with a signal file begins a new timeline.
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// The files in PostgreSQL's directory. Debian keeps the first two in /etc.
+const (
+	LoginSettings = "pg_hba.conf"
+	MainSettings  = "postgresql.conf"
+	AutoSettings  = "postgresql.auto.conf" // ALTER SYSTEM writes it, and it overrides MainSettings
+)
+
+const seeArchive = seeRecipe + "with-an-archive-or-a-replica"
+
+var recoverySignal = regexp.MustCompile(`\brecovery\.signal\b`)
+
+var postgresTraps = []trap{
+	{
+		text: "after a failover, PostgreSQL's archiving would fail for ever, and its archive would have commits that the database has lost. " +
+			"Set restore_command, and let each start create recovery.signal" + seeArchive,
+		isOpen: func(a App) bool {
+			archives := slices.Contains([]string{"on", "always", "true", "yes", "1"}, strings.ToLower(strings.TrimRight(a.Settings.value("archive_mode"), ",]")))
+			return a.Keys.Copies && archives && !a.beginsTimelines()
+		},
+		isAlarm: true,
+	},
+	{
+		text: "PostgreSQL has a recovery_target, so with recovery.signal its next start would drop the later commits. Remove that setting" + seeArchive,
+		isOpen: func(a App) bool {
+			keys := []string{"recovery_target", "recovery_target_time", "recovery_target_name", "recovery_target_xid", "recovery_target_lsn"}
+			return a.beginsTimelines() && slices.ContainsFunc(keys, a.Settings.isSet)
+		},
+		isAlarm: true,
+	},
+	{
+		text: "after a failover, a replica of PostgreSQL may have commits that the database has lost, and would go on with wrong data. " +
+			"Set restore_command, and let each start create recovery.signal" + seeArchive,
+		isOpen: func(a App) bool { return a.Keys.Copies && a.Settings.admitsReplicas() && !a.beginsTimelines() },
+	},
+}
+
+func (a App) beginsTimelines() bool {
+	signals := hasCommand(a.Before, recoverySignal) || slices.ContainsFunc(a.Settings, recoverySignal.MatchString)
+	return signals && a.Settings.isSet("restore_command")
+}
+
+// replicaLogin matches a line of pg_hba.conf, and has the address of the client.
+var replicaLogin = regexp.MustCompile(`^host\w*\s+replication\s+\S+\s+(\S+)`)
+
+func (s Settings) admitsReplicas() bool {
+	return slices.ContainsFunc(s, func(line string) bool {
+		found := replicaLogin.FindStringSubmatch(line)
+		return found != nil && !slices.Contains([]string{"127.0.0.1/32", "127.0.0.1", "::1/128", "localhost"}, found[1])
+	})
+}

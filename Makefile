@@ -1,7 +1,7 @@
 # The commands for work on regent. .ci/run uses them, too. "make help" lists each target that has a remark after two #.
 
 .DEFAULT_GOAL := build
-.PHONY: help vuln build package packer installation copies recipes quadlet rsyncs compose-5 compose-containerd demo demo-fast compile-tests test test-packages test-stories system privileged as-user external oldest-server newest-servers voter-server screens pictures freeze scripted-night upgrade upgrade-last long race lint model sim sim-large teeth conformance fuzz bench bench-run bench-units bench-copies bench-quick chaos chaos-short chaos-address chaos-leases chaos-pauses chaos-jobs chaos-run examples soak soak-calm vm night clean
+.PHONY: help vuln build package packer installation copies recipes rsyncs compose-5 compose-containerd demo demo-fast compile-tests test test-packages test-stories system privileged as-user external oldest-server newest-servers voter-server screens pictures freeze scripted-night upgrade upgrade-last long race lint model sim sim-large teeth conformance fuzz bench bench-run bench-units bench-copies bench-quick chaos chaos-short chaos-address chaos-leases chaos-pauses chaos-jobs chaos-run examples soak soak-calm vm night clean
 
 # The version is in cmd/regent/version.go. Go adds the commit. If git refuses to read this
 # directory, that step would fail the build. BUILDVCS then turns it off.
@@ -306,17 +306,18 @@ copies: ARCHS = $(shell go env GOARCH)
 copies: package ## copy_every through 20 planned moves and 20 power losses, on slow links and disks, and with six kinds of databases
 	go test ./tests/install -run '^TestCopies' -v -count=1 -parallel 1 -timeout 60m -install -copy-rounds=20 -copy-samples=30 $(TESTFLAGS)
 
-# Needs what "make installation" needs, and the packages in the rows of tests/install/recipe*_test.go. Their clients need Debian's
-# curl, pebble, logrotate, redis-tools, mosquitto-clients, ldap-utils, python3-pika, smbclient and bind9-dnsutils. RECIPE=Redis selects one.
+# Needs what "make installation" needs, micromamba and mmdebstrap. The first run downloads both systems, which take 5 GB. RECIPE=Redis selects one recipe.
 RECIPE ?=
-recipes: ARCHS = $(shell go env GOARCH)
-recipes: package ## each recipe of docs/recipes.md with Debian's packages, through a rehearsal and a power loss
-	go test ./tests/install -run '^TestEachRecipe|^TestRecipes$$/$(RECIPE)' -v -count=1 -parallel 3 -timeout 90m -install -recipes $(TESTFLAGS)
-
-# Debian 12's podman has no Quadlet. The first run downloads Debian 13.
-quadlet: ARCHS = $(shell go env GOARCH)
-quadlet: package bin/debian-trixie ## the recipe for a podman Quadlet, and the ways in which systemd starts one by itself
-	go test ./tests/install -run '^TestRecipes$$/Quadlet|^TestQuadlet' -v -count=1 -timeout 30m -install -recipes -root '$(CURDIR)/bin/debian-trixie' $(TESTFLAGS)
+COMPOSE_5      = bin/compose-5.5.1/bin/docker-compose
+RECIPE_SERVERS = nginx certbot python3-certbot-nginx postgresql mariadb-server redis-server ?exact-name(valkey-server) mosquitto slapd dnsmasq \
+	rabbitmq-server postfix dovecot-imapd samba bind9 pdns-server pdns-backend-pgsql prometheus rebar3 erlang-mnesia
+RECIPE_CLIENTS = ca-certificates pebble mosquitto-clients ldap-utils python3-pika smbclient bind9-dnsutils bind9-host
+recipes: recipes-trixie recipes-bookworm ## each recipe with the packages of Debian 13 and 12, through a rehearsal and a power loss
+.PRECIOUS: bin/recipes-%
+recipes-%: ARCHS = $(shell go env GOARCH)
+recipes-%: package bin/recipes-% $(COMPOSE_5)
+	COMPOSE='$(CURDIR)/$(COMPOSE_5)' go test ./tests/install -run '^TestEachRecipe|^TestQuadlet|^TestRecipes$$/$(RECIPE)' -v -count=1 -parallel 3 -timeout 90m \
+		-install -recipes -root '$(CURDIR)/bin/$@' $(TESTFLAGS)
 
 # Needs root on Debian. These releases have rsync 3.2.3, 3.2.7 and the newest. Without root, an old rsync does not confine a peer,
 # as docs/limits.md says, so that test is left out.
@@ -326,20 +327,20 @@ rsync-%:
 	rm -rf bin/$@ && $(DIRCOPY)/testdata/get-rsync $* bin/$@ && bin/$@/rsync --version | head -1
 	PATH='$(CURDIR)/bin/$@':"$$PATH" go test -vet=off -count=1 -timeout 30m $(DIRCOPY) -skip TestWithoutRoot -seeds 10 $(TESTFLAGS)
 
-# These two need what "make installation" needs, and micromamba. The first run downloads compose, and a newer Debian with its docker.io.
-COMPOSE_5     = bin/compose-5.5.1/bin/docker-compose
+# These two need what "make installation" needs, micromamba and mmdebstrap. The first run downloads compose, and a newer Debian with its docker.io.
 NEWER_DEBIAN  = forky
 COMPOSE_TESTS = COMPOSE='$(CURDIR)/$(COMPOSE_5)' $(call GATE,./tests/install) -parallel 2 $(SHORT) -run '^TestCompose' -args -install
 $(COMPOSE_5):
 	micromamba create -q -y -p '$(CURDIR)/bin/compose-5.5.1' -c conda-forge docker-compose=5.5.1
 
-# An older debootstrap does not know the release by name, but its script for sid fits.
+# The files of test machines with another Debian. A package in ?exact-name() is one that Debian 12 lacks.
+MACHINE_PACKAGES = systemd systemd-sysv dbus sudo curl rpm python3 iproute2 nftables iptables procps busybox-static e2fsprogs rsync \
+	docker.io podman ?exact-name(docker-cli) ?exact-name(docker-buildx)
 bin/debian-%:
-	rm -rf $@.part && mkdir -p $@.part && cd $@.part && apt-get download -q debootstrap && dpkg -x debootstrap_*.deb tool && \
-	DEBOOTSTRAP_DIR="$$PWD/tool/usr/share/debootstrap" tool/usr/sbin/debootstrap --variant=minbase \
-		--include=systemd,systemd-sysv,dbus,sudo,curl,rpm,python3,iproute2,nftables,iptables,procps,busybox-static,e2fsprogs,docker.io,docker-cli,docker-buildx,podman,rsync \
-		$* root http://deb.debian.org/debian "$$PWD/tool/usr/share/debootstrap/scripts/sid"
-	mv $@.part/root $@ && rm -rf $@.part
+	$(call DEBIAN,$(MACHINE_PACKAGES))
+bin/recipes-%:
+	$(call DEBIAN,$(MACHINE_PACKAGES) $(RECIPE_SERVERS) $(RECIPE_CLIENTS))
+DEBIAN = rm -rf $@.part && mkdir -p bin && mmdebstrap --variant=important --include='$(1)' $* $@.part http://deb.debian.org/debian && mv $@.part $@
 
 compose-5: package $(COMPOSE_5) ## the tests of the key compose, with version 5 of compose
 	$(COMPOSE_TESTS)
@@ -372,7 +373,7 @@ chaos-run: ## ten candidates of regent run with random faults; a failure prints 
 # Takes hours. No test is repeated, and the property tests get random seeds. If a suite fails, the next ones still run. Each one writes to bin/night/SUITE.log.
 # The suites that only compute use the time in which the others wait. Two suites with clusters must not run side by side:
 # they miss their time limits. The suites that measure come first, so that their verdict is early. fuzz is last, because it can use all cores.
-NIGHT_WAITING   = soak chaos-jobs chaos-run soak-calm chaos-address conformance scripted-night examples screens installation copies recipes quadlet rsyncs compose-5 compose-containerd oldest-server newest-servers upgrade test system race as-user demo
+NIGHT_WAITING   = soak chaos-jobs chaos-run soak-calm chaos-address conformance scripted-night examples screens installation copies recipes rsyncs compose-5 compose-containerd oldest-server newest-servers upgrade test system race as-user demo
 NIGHT_COMPUTING = teeth sim model lint fuzz
 NIGHT_ALONE     = chaos vm long bench-quick sim-large
 IN_TURN = env MAKEFLAGS= $(MAKE) -s $(1:%=night-%)

@@ -24,7 +24,7 @@ var ranBy = map[string]string{
 	"docs/maintenance.md":         "TestNight… and the tests of voters in tests/external; TestTypedCommands in tests/integration; TestInstall and TestSettingsInData… in tests/install; tests/upgrade",
 	"docs/monitoring.md":          "TestNotify in tests/external; the service by tests/install",
 	"docs/nats.md":                "TestInstallOnThreeExternalServers in tests/install; TestOneServerBecomesThree and TestAPI in tests/external; TestGuides, TestTypedCommands and TestBackupAndRestoreOfAppData in tests/integration",
-	"docs/erlang.md":              "TestTypedCommands in tests/integration",
+	"docs/erlang.md":              "TestTypedCommands in tests/integration; TestRecipes in tests/install",
 	"docs/embed.md":               "TestBilling and TestHello in tests/examples; TestTalk in tests/integration",
 	"docs/access.md":              "TestRolesTable and TestRevokedLogin in tests/integration",
 	"docs/install.md":             "TestFirstCluster and TestInstall in tests/install",

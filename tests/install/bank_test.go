@@ -123,14 +123,16 @@ func composeBank(t *testing.T) bank {
 // addSysVUnit does what a boot does for a package that has only a script in /etc/init.d. The machines have no generators.
 func (c *cluster) addSysVUnit(t *testing.T, unit string) {
 	dir := t.TempDir()
-	onHost(t, "/lib/systemd/system-generators/systemd-sysv-generator", dir, dir, dir)
+	files := strings.TrimSuffix(*root, "/")
+	onHost(t, "env", "SYSTEMD_SYSVINIT_PATH="+files+"/etc/init.d", "SYSTEMD_UNIT_PATH="+files+"/lib/systemd/system",
+		"/lib/systemd/system-generators/systemd-sysv-generator", dir, dir, dir)
 	text, err := os.ReadFile(filepath.Join(dir, unit))
 	if os.IsNotExist(err) { // the package has a unit of its own
 		return
 	}
 	rig.Check(t, err)
 	for _, m := range append(c.all, c.hub) {
-		m.run(t, "sudo tee /lib/systemd/system/"+unit+"; sudo systemctl daemon-reload", string(text))
+		m.run(t, "sudo tee /lib/systemd/system/"+unit+"; sudo systemctl daemon-reload", strings.ReplaceAll(string(text), files+"/etc", "/etc"))
 	}
 }
 

@@ -27,7 +27,7 @@ import (
 
 var (
 	enabled = flag.Bool("install", false, "test the packages in bin/packages; needs root")
-	root    = flag.String("root", "/", "the files of each machine, such as a directory that debootstrap has made")
+	root    = flag.String("root", "/", "the files of each machine, such as a directory that mmdebstrap has made")
 )
 
 // machine runs systemd. It sees the repository at /src.

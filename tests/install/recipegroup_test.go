@@ -19,8 +19,6 @@ const (
 	pdnsZone     = "/api/v1/servers/localhost/zones/example.org."
 	askZone      = "curl -fsS -m 5 -H 'X-API-Key: secret' http://10.0.0.9" + pdnsZone
 	pdnsSQL      = "sudo -iu postgres psql -At pdns -c "
-
-	postgresUnit = "postgresql@15-main"
 )
 
 // slowUnits makes three members slow to start while the file /run/slow exists. Prometheus then outlasts two copies.
@@ -36,7 +34,7 @@ func init() {
 	addRecipe("A proxy, two apps and a database", recipeRow{
 		packages: pdnsPackages + " prometheus", units: "nginx postgresql " + postgresUnit + " prometheus", program: "postgres",
 		lease: "10s", choices: "--data-from postgresql=a",
-		install: slowUnits + `make-ssl-cert generate-default-snakeoil --force-overwrite; pg_dropcluster 15 main; pg_createcluster 15 main
+		install: slowUnits + freshPostgres + `
 			systemctl enable pdns # it can't start without a database`,
 		before: `sudo -iu postgres psql -c 'create user pdns' -c 'create database pdns owner pdns'
 			sudo -u pdns psql -q pdns </usr/share/pdns-backend-pgsql/schema/schema.pgsql.sql

@@ -5,20 +5,19 @@ package install
 import "testing"
 
 // The client trusts only the authority on the hub, so each record proves the certificate too.
+// After certbot's redirect, the health check gets the status 404.
 func init() {
 	const curl = "curl -fsS -m 5 --cacert /root/authority.pem --resolve www.example.org:443:10.0.0.9 https://www.example.org/"
 	addRecipe("nginx", recipeRow{
-		packages: "nginx nginx-common certbot", units: "nginx", program: "nginx",
+		packages: "nginx nginx-common certbot python3-certbot-nginx", units: "nginx", program: "nginx",
 		prepare: startAuthority,
-		before: `certbot certonly -n --agree-tos --register-unsafely-without-email --server https://10.0.0.99:14000/dir \
-				--webroot -w /var/www/html -d www.example.org --deploy-hook 'systemctl reload nginx'
-			install -d -o www-data /var/www/uploads; echo old >/var/www/uploads/0
+		before: `install -d -o www-data /var/www/uploads; echo old >/var/www/uploads/0
 			echo 'server {
-				listen 443 ssl; root /var/www/uploads; dav_methods PUT; autoindex on;
-				ssl_certificate /etc/letsencrypt/live/www.example.org/fullchain.pem;
-				ssl_certificate_key /etc/letsencrypt/live/www.example.org/privkey.pem;
-			}' >/etc/nginx/sites-enabled/uploads
-			systemctl reload nginx`,
+				listen 80 default_server; server_name www.example.org;
+				root /var/www/uploads; dav_methods PUT; autoindex on;
+			}' >/etc/nginx/sites-available/default
+			certbot --nginx --redirect -n --agree-tos --register-unsafely-without-email --server https://10.0.0.99:14000/dir -d www.example.org
+			curl -sI 127.0.0.1 | grep 404`,
 		write:  "echo new >upload; " + curl + "$N -T upload",
 		read:   curl + ` >list; cut -d '"' -f 2 list`,
 		onLoss: renewsCertificate,

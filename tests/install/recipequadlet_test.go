@@ -25,7 +25,7 @@ const withQuadlet = `mkdir -p image/bin image/cgi-bin /srv/web /etc/containers/s
 
 func needQuadlet(t *testing.T) {
 	if _, err := os.Stat(filepath.Join(*root, quadletGenerator)); err != nil {
-		t.Skip("SKIPPED: needs podman 4.4 on the machines: make quadlet")
+		t.Skip("SKIPPED: needs podman 4.4 on the machines: make recipes-trixie")
 	}
 }
 

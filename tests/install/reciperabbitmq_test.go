@@ -2,6 +2,8 @@
 
 package install
 
+import "time"
+
 // A record is a message in a classic queue and in a quorum queue. Its user is from before regent, like the queues.
 func init() {
 	const connect = `/usr/bin/python3 - <<'EOF'
@@ -37,5 +39,10 @@ for kind in kinds:
 print(*found[0] & found[1])
 channel.connection.close()
 EOF`,
+		recovery: &slowRecovery{
+			unit: "rabbitmq-server", file: "msg_store_persistent", takes: 90 * time.Second,
+			crash: `rabbitmqctl eval '{ok, Host} = rabbit_vhost_sup_sup:get_vhost_sup(<<"/">>),
+				[exit(Store, kill) || {msg_store_persistent, Store, _, _} <- supervisor:which_children(Host)].'`,
+		},
 	})
 }

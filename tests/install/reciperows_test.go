@@ -2,23 +2,13 @@
 
 package install
 
-import "testing"
+import (
+	"testing"
+	"time"
+)
 
 func init() {
-	const psql = "PGPASSWORD=secret PGCONNECT_TIMEOUT=3 psql -At -h 10.0.0.9 -U shop shop -c "
-	addRecipe("PostgreSQL", recipeRow{
-		packages: "postgresql-15 postgresql-common", units: "postgresql postgresql@15-main", program: "postgres",
-		install: "make-ssl-cert generate-default-snakeoil --force-overwrite; pg_dropcluster 15 main; pg_createcluster 15 main",
-		onAside: `[ "$(pg_lsclusters -h | cut -d ' ' -f 2)" = main ]`, // a boot would start a second cluster on the copy
-		before: `sudo -iu postgres psql -c "create user shop password 'secret'" -c 'create database shop owner shop'
-			PGPASSWORD=secret psql -h 127.0.0.1 -U shop shop -c 'create table records (n int primary key); insert into records values (0)'`,
-		write: psql + `"insert into records values ($N)"`,
-		read:  psql + "'select n from records'",
-	})
-}
-
-func init() {
-	const mariadb = "mariadb --connect-timeout=3 -N -h 10.0.0.9 -u shop -psecret shop -e "
+	const mariadb = "mariadb --skip-ssl --connect-timeout=3 -N -h 10.0.0.9 -u shop -psecret shop -e "
 	addRecipe("MariaDB", recipeRow{
 		packages: "mariadb-server mariadb-common", units: "mariadb", program: "mariadbd",
 		install: "find /var/lib/mysql -mindepth 1 ! -name 'debian-*.flag' -delete; mariadb-install-db --user=mysql --skip-test-db",
@@ -26,17 +16,32 @@ func init() {
 			create table shop.records (n int primary key); insert into shop.records values (0)"`,
 		write: mariadb + `"insert into records values ($N)"`,
 		read:  mariadb + "'select n from records'",
+
+		recovery: &slowRecovery{unit: "mariadb", file: "ib_logfile0", takes: 50 * time.Second},
 	})
 }
 
 func init() {
-	const redis = "REDISCLI_AUTH=PASSWORD timeout 5 redis-cli -e -h 10.0.0.9 "
-	addRecipe("Redis", recipeRow{
-		packages: "redis-server redis-tools", units: "redis-server", program: "redis-server",
-		before: "redis-cli -e sadd records 0",
-		write:  redis + "sadd records $N",
-		read:   redis + "smembers records",
-	})
+	like := func(name string) recipeRow {
+		client := "REDISCLI_AUTH=PASSWORD timeout 5 " + name + "-cli -e -h 10.0.0.9 "
+		return recipeRow{
+			packages: name + "-server " + name + "-tools", units: name + "-server", program: name + "-server",
+			before:   name + "-cli -e sadd records 0",
+			write:    client + "sadd records $N",
+			read:     client + "smembers records",
+			recovery: &slowRecovery{unit: name + "-server", file: ".incr.aof", takes: 50 * time.Second},
+		}
+	}
+	addRecipe("Redis", like("redis"))
+
+	valkey := like("valkey")
+	valkey.heading, valkey.sentence = "Redis", "For Valkey"
+	valkey.prepare = func(t *testing.T, _ *cluster) {
+		if isDebian12() {
+			t.Skip("SKIPPED: Debian 12 has no Valkey")
+		}
+	}
+	addRecipe("Valkey", valkey)
 }
 
 // MQTT does not tell the end of the retained messages. So the client also subscribes to "end", whose message comes last.
@@ -47,6 +52,11 @@ func init() {
 		before: "mosquitto_pub -q 1 -r -t records/0 -m 0; mosquitto_pub -q 1 -r -t end -m end",
 		write:  "timeout 5 mosquitto_pub" + broker + "-r -t records/$N -m $N",
 		read:   "mosquitto_sub -h 10.0.0.9 -u NAME -P PASSWORD -t 'records/#' -t end -W 3 >got || true; grep -qx end got; cat got",
+		onLoss: func(t *testing.T, c *cluster) {
+			for _, m := range []*machine{c.b, c.c} {
+				m.fails(t, "cat /etc/mosquitto/regent.passwd", "Permission denied")
+			}
+		},
 	})
 }
 

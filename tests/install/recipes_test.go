@@ -3,10 +3,11 @@
 package install
 
 import (
+	"cmp"
 	"flag"
-	"fmt"
 	"maps"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -24,6 +25,10 @@ var runRecipes = flag.Bool("recipes", false, "run the recipes of docs/recipes.md
 
 // recipeRow has what the test must know beside the text of a recipe. All scripts run as root.
 type recipeRow struct {
+	heading       string // for a variant: that of its recipe
+	sentence      string // optional: the beginning of a sentence that the variant follows, such as "For Valkey"
+	instead, also string // optional: a subheading whose commands replace the recipe's, or follow them
+
 	packages string // Debian's names; a standby installs them again
 	units    string // they and the timers of the packages are enabled and run on all machines before regent
 	program  string // the name of a process that only one machine may have
@@ -40,98 +45,53 @@ type recipeRow struct {
 	onStart func(*testing.T, *recipeTrial) // optional; it runs after the first copies, and takes the recipe's steps
 	life    string                         // optional, on a standby: ordinary life, beside that in ordinaryLife
 	onAside string                         // optional, on a machine that has set files aside: it must succeed
+	atLoss  string                         // optional, on a: its last deed before the power loss
 	onLoss  func(*testing.T, *cluster)     // optional; it runs while a is off, and the service answers again
+
+	recovery *slowRecovery // optional
 }
 
-// recipeRows has a row for each heading of the page. A file adds its rows with addRecipe.
+// recipeRows has a row for each recipe and each variant. A file adds its rows with addRecipe.
 var recipeRows = map[string]recipeRow{}
 
-func addRecipe(heading string, row recipeRow) { recipeRows[heading] = row }
-
-// printedRecipe is a section of the page.
-type printedRecipe struct {
-	first, later []typed // the commands above and below the block of the app
-	config       string
-	app          string // the first one in the block
-	every, loss  time.Duration
-	steps        map[string][]typed // the commands below each subheading
+func addRecipe(name string, row recipeRow) {
+	row.heading = cmp.Or(row.heading, name)
+	recipeRows[name] = row
 }
 
-// typed has the lines below a comment such as "# on b and c".
-type typed struct{ where, script string }
-
-var (
-	recipeBlock = regexp.MustCompile("(?ms)^```(\\w*)\n(.*?)^```$")
-	recipeApp   = regexp.MustCompile(`(?s)^apps:\n  ([\w-]+):.*?copy_every: (\w+)`)
-	recipeLoss  = regexp.MustCompile(`\*\*A lost machine costs\*\* [^.]*last (\d+) seconds`)
-	recipeWhere = regexp.MustCompile(`^(all machines|[abc]|b and c)$`)
-)
-
-func printedRecipes(t *testing.T) map[string]printedRecipe {
-	recipes := map[string]printedRecipe{}
-	for _, section := range strings.Split(read(t, "docs/recipes.md"), "\n## ")[1:] {
-		heading, text, _ := strings.Cut(section, "\n")
-		recipes[heading] = parseRecipe(t, heading, text)
+// printed returns the text of the row's recipe.
+func (row recipeRow) printed(t *testing.T) printedRecipe {
+	var cases []string
+	if row.sentence != "" {
+		cases = append(cases, row.sentence)
 	}
-	return recipes
-}
-
-func parseRecipe(t *testing.T, heading, text string) (r printedRecipe) {
-	parts := strings.Split(text, "\n### ")
-	text, r.steps = parts[0], parseSteps(t, parts[1:])
-	for _, b := range recipeBlock.FindAllStringSubmatch(text, -1) {
-		switch {
-		case b[1] == "yaml" && r.config == "":
-			r.config = b[2]
-		case b[1] != "" || !strings.HasPrefix(b[2], "# on "):
-			t.Fatalf("%s: this block is not the app's, and does not begin with a line such as \"# on a\":\n%s", heading, b[2])
-		case r.config == "":
-			r.first = append(r.first, parseTyped(t, b[2])...)
-		default:
-			r.later = append(r.later, parseTyped(t, b[2])...)
-		}
+	r := printedRecipes(t, cases...)[row.heading]
+	if row.instead != "" {
+		r.first = r.steps[row.instead]
 	}
-	app, loss := recipeApp.FindStringSubmatch(r.config), recipeLoss.FindStringSubmatch(text)
-	if app == nil || loss == nil {
-		t.Fatalf("%s: the recipe must match %s and %s", heading, recipeApp, recipeLoss)
-	}
-	var errs [2]error
-	r.app = app[1]
-	r.every, errs[0] = time.ParseDuration(app[2])
-	r.loss, errs[1] = time.ParseDuration(loss[1] + "s")
-	rig.Check(t, errs[:]...)
+	r.first = append(r.first, r.steps[row.also]...)
 	return r
-}
-
-func parseSteps(t *testing.T, sections []string) map[string][]typed {
-	steps := map[string][]typed{}
-	for _, section := range sections {
-		heading, text, _ := strings.Cut(section, "\n")
-		for _, b := range recipeBlock.FindAllStringSubmatch(text, -1) {
-			steps[heading] = append(steps[heading], parseTyped(t, b[2])...)
-		}
-	}
-	return steps
-}
-
-func parseTyped(t *testing.T, block string) (all []typed) {
-	for _, part := range strings.Split("\n"+block, "\n# on ")[1:] {
-		where, script, _ := strings.Cut(part, "\n")
-		if !recipeWhere.MatchString(where) {
-			t.Fatalf("%q must match %s", where, recipeWhere)
-		}
-		all = append(all, typed{where, script})
-	}
-	return all
 }
 
 // TestEachRecipeHasARow needs no machines.
 func TestEachRecipeHasARow(t *testing.T) {
 	printed := printedRecipes(t)
-	equal(t, "the rows", fmt.Sprintf("%q", slices.Sorted(maps.Keys(recipeRows))), fmt.Sprintf("%q", slices.Sorted(maps.Keys(printed))))
+	taken := map[string]bool{}
+	for name, row := range recipeRows {
+		if _, found := printed[row.heading]; !found {
+			t.Errorf("the row %s has no recipe", name)
+		}
+		taken[row.instead], taken[row.also] = true, true
+	}
 	for heading, r := range printed {
-		if len(r.steps) > 0 && recipeRows[heading].onStart == nil {
-			t.Errorf("%s: the row does not take the steps", heading)
+		row, found := recipeRows[heading]
+		if !found {
+			t.Errorf("%s: the recipe has no row", heading)
+		}
+		for step := range r.steps {
+			if !taken[step] && row.onStart == nil {
+				t.Errorf("%s: no row takes the step %q", heading, step)
+			}
 		}
 		if r.loss <= r.every {
 			t.Errorf("%s: a loss of %v leaves no time for a copy each %v", heading, r.loss, r.every)
@@ -144,15 +104,12 @@ func TestRecipes(t *testing.T) {
 	if !*runRecipes {
 		t.Skip("SKIPPED: takes minutes for each service: make recipes")
 	}
-	printed := printedRecipes(t)
-	for _, heading := range slices.Sorted(maps.Keys(printed)) {
-		t.Run(heading, func(t *testing.T) {
-			row, found := recipeRows[heading]
-			if !found {
-				t.Fatal("the recipe has no row")
-			}
+	for _, name := range slices.Sorted(maps.Keys(recipeRows)) {
+		t.Run(name, func(t *testing.T) {
+			row := recipeRows[name]
 			t.Parallel()
-			r := &recipeTrial{cluster: bootCluster(t, row.program), recipeRow: row, printedRecipe: printed[heading]}
+			rig.Check(t, os.Mkdir(filepath.Join(t.TempDir(), "../shared"), 0o755)) // see boot.sh
+			r := &recipeTrial{cluster: bootCluster(t, row.program), recipeRow: row, printedRecipe: row.printed(t)}
 			r.beginWithoutRegent(t)
 			r.follow(t)
 			if r.onStart != nil {
@@ -160,6 +117,7 @@ func TestRecipes(t *testing.T) {
 			}
 			r.rehearse(t)
 			r.ordinaryLife(t)
+			r.recoverInPlace(t)
 			r.losePower(t)
 		})
 	}
@@ -189,13 +147,11 @@ systemctl daemon-reload; systemctl start dbus
 `
 
 func (r *recipeTrial) beginWithoutRegent(t *testing.T) {
-	if out, err := r.b.tryAs("root", "dpkg -L "+r.packages+" >/dev/null"); err != nil {
-		t.Fatalf("Install %s\n%s", r.packages, out)
-	}
-	r.b.patiently(t, "packages='"+r.packages+"'\n"+repack)
 	if r.prepare != nil {
 		r.prepare(t, r.cluster)
 	}
+	r.b.patiently(t, `packages="`+r.packages+"\"\n"+repack)
+	r.recovery.install(t, r.cluster)
 	for _, m := range r.all {
 		m.patiently(t, asDebian+r.install+"\nsystemctl enable --now "+r.units+" $(dpkg -L "+r.packages+" | grep -o '[^/]*[^@]\\.timer$')")
 	}
@@ -297,7 +253,7 @@ esac; done
 `
 
 func (r *recipeTrial) ordinaryLife(t *testing.T) {
-	t.Log(r.b.patiently(t, "packages='"+r.packages+"'\n"+chores+r.life+"\nDEBIAN_FRONTEND=noninteractive "+installDeb+"/root/debs/*.deb"))
+	t.Log(r.b.patiently(t, `packages="`+r.packages+"\"\n"+chores+r.life+"\nDEBIAN_FRONTEND=noninteractive "+installDeb+"/root/debs/*.deb"))
 	// regent compares the settings every ten seconds, and only a copy finds changes in the data.
 	r.awaitCopiesAfter(t, time.Now().Add(10*time.Second))
 	r.removeSetAside(t)
@@ -337,8 +293,11 @@ func (r *recipeTrial) losePower(t *testing.T) {
 	r.records.awaitMore(t)
 	copied := r.awaitCopiesAfter(t, time.Now().Add(heldBack)) // so that a service that saves only at its stop fails
 	r.records.awaitMore(t)
+	r.recovery.hold(t, r.b, r.c)
+	r.a.asRoot(t, r.atLoss)
 	r.withoutPower(t, r.a, func(lost time.Time) {
 		r.servesOn(t, r.b, r.c)
+		r.recovery.outlast(t, r, r.b, r.c)
 		r.records.awaitMore(t)
 		missing := r.missingRecords(t)
 		if len(missing) > 0 {

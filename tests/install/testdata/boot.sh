@@ -20,6 +20,10 @@ cp -a /dev/null /dev/zero /dev/full /dev/random /dev/urandom /dev/tty dev
 ln -s pts/ptmx dev/ptmx # PrivateDevices needs it
 mkdir -p src old
 mount --bind -o ro "$source" src
+if [ -d "$scratch/../shared" ]; then # stands for a file server of the test's machines
+	mkdir shared
+	mount --bind "$scratch/../shared" shared
+fi
 pivot_root . old
 umount -l /old
 

@@ -58,6 +58,7 @@ type Running struct {
 	Voters  []node.Name   // the cluster's voters, sorted
 	Started []policy.App  // the apps that this node runs, or is a standby for
 	Runs    []policy.App
+	InGo    []policy.App    // the apps that the node's program has registered
 	Check   func(App) error // returns why the app could not start on this node
 
 	FirstVoters []node.Name // the voters of the cluster's first boot
@@ -205,7 +206,7 @@ func needsRestart(key string) bool {
 
 // hold returns why an app keeps its old definition. The Effect is empty if the app may change.
 func (node Running) hold(old, wanted *App, keepCleanups bool) Change {
-	losesCommand := old != nil && (wanted == nil || !wanted.HasWork() && old.HasWork())
+	losesCommand := old != nil && (wanted == nil || !wanted.HasWork() && old.HasWork() && !slices.Contains(node.InGo, old.Name))
 	switch {
 	case losesCommand && (slices.Contains(node.Started, old.Name) || slices.Contains(node.Runs, old.Name)):
 		return Change{Effect: NotApplied, Advice: fmt.Sprintf("The files no longer define %s, but it is started. To stop and remove it, run: regent apply", old.Name)}

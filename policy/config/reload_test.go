@@ -69,6 +69,19 @@ func TestPlanReload(t *testing.T) {
 	}
 }
 
+func TestAnAppInGoMayLoseItsAnnounce(t *testing.T) {
+	running := Running{Config: fromYAML(t, webList+"apps: {web: {announce: [point]}}"), Started: []policy.App{"web"}, Check: func(App) error { return nil }}
+	running.Specs = running.Config.Specs
+	running.Lease, _ = running.Config.Timing(false)
+	for _, inGo := range [][]policy.App{nil, {"web"}} {
+		running.InGo = inGo
+		changes := PlanReload(running, fromYAML(t, webList+"apps: {web: {args: 1}}")).Changes
+		if len(changes) == 0 || changes[0].Effect.Applies() != (inGo != nil) {
+			t.Errorf("in Go: %v, got %+v", inGo, changes)
+		}
+	}
+}
+
 func TestMisspelledNames(t *testing.T) {
 	c := fromYAML(t, webList+"arbiter: z@z\napps: {web: {command: [web]}}")
 	for name, want := range map[node.Name]string{"n2@vm": "Did you mean n2@b?", "n9@c": "Did you mean n3@c?", "other@host": "n1@a, n2@b, n3@c"} {

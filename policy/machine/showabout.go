@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/regent/regent/policy/standby"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -19,6 +20,7 @@ func (m *display) addAbout(a *app, s *status.App) {
 	if s.Node == "" {
 		return
 	}
+	m.addLackOfGoCode(a, s)
 	owners := m.aboutOn(a, s.Node).Fingerprints
 	for _, c := range s.Candidates {
 		for _, name := range m.aboutOn(a, c.Node).Fingerprints.Unlike(owners) {
@@ -26,6 +28,22 @@ func (m *display) addAbout(a *app, s *status.App) {
 		}
 		for _, name := range m.aboutOn(a, c.Node).Fingerprints.Lacking(owners) {
 			s.Differences = append(s.Differences, status.Difference{Node: c.Node, Name: name, Lacks: true})
+		}
+	}
+}
+
+// addLackOfGoCode names the nodes that would hold the address of an app in Go, or announce it, without running it.
+func (m *display) addLackOfGoCode(a *app, s *status.App) {
+	has := func(c status.Candidate, kind standby.Kind) bool {
+		what := m.aboutOn(a, c.Node).What
+		return what != nil && what.Kind == kind
+	}
+	if !slices.ContainsFunc(s.Candidates, func(c status.Candidate) bool { return has(c, standby.InGo) }) {
+		return
+	}
+	for _, c := range s.Candidates {
+		if has(c, "") {
+			s.Differences = append(s.Differences, status.Difference{Node: c.Node, Name: "Go code", Lacks: true})
 		}
 	}
 }

@@ -35,8 +35,10 @@ func init() {
 
 	archiving.heading, archiving.also = "PostgreSQL", "With an archive or a replica"
 	archiving.install += "; chown postgres /shared; ln -s /shared /mnt/wal"
+	archiving.before += "\n" + asPostgres + "'create unlogged table cache as select 1 as n'"
 	archiving.onStart = needsTimelines
-	archiving.atLoss = asPostgres + `"create table last as select 17 as n"; ` + archivesNow
+	archiving.atLoss = asPostgres + "'select n from cache' | grep 1\n" + // planned moves empty no unlogged table
+		asPostgres + "'create table last as select 17 as n'\n" + archivesNow
 	archiving.onLoss = func(t *testing.T, c *cluster) {
 		owner := c.instances()[0]
 		equal(t, "the commit that only the archive had", owner.asRoot(t, asPostgres+"'select n from last'"), "17")
@@ -54,7 +56,7 @@ const archivesNow = `file=$(` + asPostgres + `'select pg_walfile_name(pg_switch_
 func needsTimelines(t *testing.T, r *recipeTrial) {
 	const edit = "cd /etc/systemd/system/" + postgresUnit + ".service.d; "
 	r.a.asRoot(t, edit+"mv timeline.conf /root; systemctl daemon-reload")
-	r.a.awaits(t, "! sudo regent status --check", "let each start create recovery.signal")
+	r.a.awaits(t, "! sudo regent status --check", "let a failover create recovery.signal")
 	r.a.asRoot(t, edit+"mv /root/timeline.conf .; systemctl daemon-reload")
 	r.removeSetAside(t)
 }

@@ -249,7 +249,7 @@ const chores = `for f in $(dpkg -L $packages | grep ^/); do case $f in
 	/etc/cron.daily/*|/etc/cron.weekly/*) $f || true;;
 	*/system/*[!@].timer) ! systemctl -q is-active ${f##*/} || systemctl start $(basename $f .timer).service || true;;
 esac; done
-[ ! -x /usr/sbin/sendmail ] || echo 'Subject: Cron' | /usr/sbin/sendmail -i root
+[ ! -d /var/spool/postfix/maildrop ] || echo 'Subject: Cron' | /usr/sbin/sendmail -i root
 `
 
 func (r *recipeTrial) ordinaryLife(t *testing.T) {

@@ -1,6 +1,7 @@
 package machinetest
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/standby"
 )
 
 // cluster runs a few state machines in virtual time, one event after the other. The store and the
@@ -66,6 +68,7 @@ type testNode struct {
 	effective []machine.CallID // the calls that have taken effect while their callers waited
 	hidden    bool
 	denied    bool          // the node boots without permission to run the app
+	what      *standby.What // what its apps are on this node, if that differs
 	sync      *policy.Sync  // this node's barrier settings; nil means the cluster's settings
 	files     []policy.Spec // the config files for the node's next boot; nil means the cluster's files
 	old       bool          // runs an older version, which must not touch the app records of newer nodes
@@ -194,6 +197,7 @@ func (n *testNode) apps() []machine.AppConfig {
 	}
 	for i := range apps {
 		apps[i].Denied = n.denied
+		apps[i].What = cmp.Or(n.what, apps[i].What)
 		for _, s := range n.files {
 			if s.App == apps[i].App {
 				apps[i].Spec = new(s)

@@ -6,3 +6,6 @@ package procinfo
 func Leftovers([]int) []Leftover { return nil }
 
 func lockerOf(string) (int, bool) { return 0, false }
+
+// EffortOf knows nothing.
+func EffortOf(int) Effort { return Effort{} }

@@ -106,6 +106,13 @@ func Activity(pid int) string {
 	return read(procFile(pid, "stat")) // this kernel does not count I/O
 }
 
+// Effort is what a process has done since its start.
+type Effort struct {
+	Ticks        int64 // of processor time
+	DiskBytes    int64
+	WaitsForDisk bool // now
+}
+
 // OOMScore returns the oom_score_adj of a process.
 func OOMScore(pid int) int {
 	score, _ := strconv.Atoi(strings.TrimSpace(read(procFile(pid, "oom_score_adj"))))

@@ -6,7 +6,6 @@ package trap
 import (
 	"regexp"
 	"slices"
-	"strings"
 )
 
 // The files in PostgreSQL's directory. Debian keeps the first two in /etc.
@@ -16,22 +15,25 @@ const (
 	AutoSettings  = "postgresql.auto.conf" // ALTER SYSTEM writes it, and it overrides MainSettings
 )
 
-const seeArchive = seeRecipe + "with-an-archive-or-a-replica"
+const (
+	seeArchive     = seeRecipe + "with-an-archive-or-a-replica"
+	beginTimelines = "Set restore_command and recovery_target_timeline = current, and let a failover create recovery.signal" + seeArchive
+)
 
 var recoverySignal = regexp.MustCompile(`\brecovery\.signal\b`)
 
 var postgresTraps = []trap{
 	{
 		text: "after a failover, PostgreSQL's archiving would fail for ever, and its archive would have commits that the database has lost. " +
-			"Set restore_command, and let each start create recovery.signal" + seeArchive,
+			beginTimelines,
 		isOpen: func(a App) bool {
-			archives := slices.Contains([]string{"on", "always", "true", "yes", "1"}, strings.ToLower(strings.TrimRight(a.Settings.value("archive_mode"), ",]")))
+			archives := slices.Contains([]string{"on", "always", "true", "yes", "1"}, a.Settings.word("archive_mode"))
 			return a.Keys.Copies && archives && !a.beginsTimelines()
 		},
 		isAlarm: true,
 	},
 	{
-		text: "PostgreSQL has a recovery_target, so with recovery.signal its next start would drop the later commits. Remove that setting" + seeArchive,
+		text: "PostgreSQL has a recovery_target, so with recovery.signal a failover would drop the later commits. Remove that setting" + seeArchive,
 		isOpen: func(a App) bool {
 			keys := []string{"recovery_target", "recovery_target_time", "recovery_target_name", "recovery_target_xid", "recovery_target_lsn"}
 			return a.beginsTimelines() && slices.ContainsFunc(keys, a.Settings.isSet)
@@ -40,14 +42,15 @@ var postgresTraps = []trap{
 	},
 	{
 		text: "after a failover, a replica of PostgreSQL may have commits that the database has lost, and would go on with wrong data. " +
-			"Set restore_command, and let each start create recovery.signal" + seeArchive,
+			beginTimelines,
 		isOpen: func(a App) bool { return a.Keys.Copies && a.Settings.admitsReplicas() && !a.beginsTimelines() },
 	},
 }
 
+// beginsTimelines needs the present timeline as the target. A later one in the archive may be that of a restored backup.
 func (a App) beginsTimelines() bool {
 	signals := hasCommand(a.Before, recoverySignal) || slices.ContainsFunc(a.Settings, recoverySignal.MatchString)
-	return signals && a.Settings.isSet("restore_command")
+	return signals && a.Settings.isSet("restore_command") && a.Settings.word("recovery_target_timeline") == "current"
 }
 
 // replicaLogin matches a line of pg_hba.conf, and has the address of the client.

@@ -18,7 +18,17 @@ var loaders = []string{"beam.smp", "named"}
 
 // StartsDatabase reports whether the commands of a unit start a program that may have to recover.
 func StartsDatabase(commands [][]string) bool {
-	return slices.ContainsFunc(programsIn(commands), func(name string) bool { return slices.Contains(databases, name) })
+	return slices.ContainsFunc(programsIn(commands), Shape{HasData: true}.isDatabase)
+}
+
+// Shape is what the files say about an app.
+type Shape struct {
+	HasData   bool // it has the key data or mount
+	IsProject bool // its database is one of several containers, and an idle one does not explain why another fails
+}
+
+func (s Shape) isDatabase(program string) bool {
+	return slices.Contains(databases, program) || s.HasData && slices.Contains(loaders, program)
 }
 
 // Recovery says what the processes of an app show about a recovery.
@@ -33,8 +43,9 @@ const (
 
 // Process is one process of an app.
 type Process struct {
-	Name  string        // as the kernel has it
-	Title func() string // its command line, which is costly to read
+	Name   string        // as the kernel has it
+	Title  func() string // its command line, which is costly to read
+	IsBusy func() bool   // it computes, or uses a disk; the answer takes a moment
 }
 
 // PostgreSQL names the role of each process in its title. A cluster_name comes before it, and a client's process has a user in its place.
@@ -44,20 +55,20 @@ var (
 )
 
 // RecoveryOf judges the processes of an app. PostgreSQL also recovers while it runs, after one of its processes has crashed.
-func RecoveryOf(processes []Process, hasData bool) Recovery {
-	var hasDatabase, replays, isReplica bool
+func RecoveryOf(processes []Process, app Shape) Recovery {
+	var replays, isReplica bool
 	for _, p := range processes {
-		hasDatabase = hasDatabase || slices.Contains(databases, p.Name) || hasData && slices.Contains(loaders, p.Name)
 		if p.Name == "postgres" || p.Name == "postmaster" {
 			title := p.Title()
 			replays = replays || replaysLog.MatchString(title)
 			isReplica = isReplica || receivesLog.MatchString(title)
 		}
 	}
+	mayRecover := func(p Process) bool { return app.isDatabase(p.Name) && (!app.IsProject || p.IsBusy()) }
 	switch {
 	case replays && !isReplica: // the replay of a replica never ends
 		return Recovers
-	case hasDatabase:
+	case slices.ContainsFunc(processes, mayRecover):
 		return MayRecover
 	}
 	return NoRecovery

@@ -8,28 +8,32 @@ import (
 func TestWhatARecoveryLooksLike(t *testing.T) {
 	for _, c := range []struct {
 		processes string // each is NAME=TITLE
-		hasData   bool
+		app       Shape
 		want      Recovery
 	}{
-		{"nginx=nginx: master", true, NoRecovery},
-		{"psql=psql -U postgres", true, NoRecovery},
-		{"sh=sh|mariadbd=/usr/sbin/mariadbd", false, MayRecover},
-		{"valkey-server=", false, MayRecover},
-		{"beam.smp=", false, NoRecovery},
-		{"beam.smp=", true, MayRecover},
-		{"postgres=postgres: 17/main: checkpointer \x00", false, MayRecover},
-		{"postgres=postgres: 17/main: startup shop 10.0.0.7(4711) idle", false, MayRecover}, // the name of a user
-		{"postgres=postgres: 17/main: startup recovering 000000010000000000000003", false, Recovers},
-		{"postgres=postgres: startup \x00\x00", false, Recovers},
-		{"postgres=postgres: startups shop [local] idle", false, MayRecover},
-		{"postgres=postgres: startup recovering 00000001|postgres=postgres: walreceiver streaming 0/3000148", false, MayRecover},
+		{"nginx=nginx: master", Shape{HasData: true}, NoRecovery},
+		{"psql=psql -U postgres", Shape{HasData: true}, NoRecovery},
+		{"sh=sh|mariadbd=/usr/sbin/mariadbd", Shape{}, MayRecover},
+		{"valkey-server=", Shape{}, MayRecover},
+		{"beam.smp=", Shape{}, NoRecovery},
+		{"beam.smp=", Shape{HasData: true}, MayRecover},
+		{"postgres=postgres: 17/main: checkpointer \x00", Shape{}, MayRecover},
+		{"postgres=postgres: 17/main: startup shop 10.0.0.7(4711) idle", Shape{}, MayRecover}, // the name of a user
+		{"postgres=postgres: 17/main: startup recovering 000000010000000000000003", Shape{}, Recovers},
+		{"postgres=postgres: startup \x00\x00", Shape{}, Recovers},
+		{"postgres=postgres: startups shop [local] idle", Shape{}, MayRecover},
+		{"postgres=postgres: startup recovering 00000001|postgres=postgres: walreceiver streaming 0/3000148", Shape{}, MayRecover},
+		{"gunicorn=|mariadbd=", Shape{IsProject: true}, NoRecovery},
+		{"gunicorn=|mariadbd=busy", Shape{IsProject: true}, MayRecover},
+		{"gunicorn=busy|redis-server=", Shape{IsProject: true}, NoRecovery},
+		{"gunicorn=|postgres=postgres: startup ", Shape{IsProject: true}, Recovers},
 	} {
 		var processes []Process
 		for each := range strings.SplitSeq(c.processes, "|") {
 			name, title, _ := strings.Cut(each, "=")
-			processes = append(processes, Process{name, func() string { return title }})
+			processes = append(processes, Process{name, func() string { return title }, func() bool { return title == "busy" }})
 		}
-		if got := RecoveryOf(processes, c.hasData); got != c.want {
+		if got := RecoveryOf(processes, c.app); got != c.want {
 			t.Errorf("%+v: got %d", c, got)
 		}
 	}
@@ -41,6 +45,7 @@ func TestWhichUnitsStartADatabase(t *testing.T) {
 		"/usr/pgsql-16/bin/postgres -D ${PGDATA}":                        true,
 		"/bin/sh -c set -f; exec /usr/sbin/mariadbd $MYSQLD_OPTS":        true,
 		"/usr/libexec/mysqld --basedir=/usr":                             true,
+		"/usr/sbin/named -f $OPTIONS":                                    true,
 		"/usr/bin/shop --database postgres":                              false,
 		"/usr/bin/prometheus-node-exporter":                              false,
 		"/usr/bin/shop --config /etc/postgres":                           false,
@@ -55,7 +60,7 @@ func TestWhatFollowsADatabaseIsProtected(t *testing.T) {
 	const (
 		signal  = "/usr/bin/touch /data/recovery.signal"
 		archive = "archive_mode = on\n"
-		restore = "restore_command = 'cp /wal/%f %p'\n"
+		restore = "restore_command = 'cp /wal/%f %p'\nrecovery_target_timeline = current\n"
 		replica = "host replication all 10.0.0.7/32 scram-sha-256\n"
 	)
 	for _, c := range []struct{ settings, before, health, alarm, note string }{
@@ -70,7 +75,8 @@ func TestWhatFollowsADatabaseIsProtected(t *testing.T) {
 		{settings: archive + restore, alarm: "archiving"},
 		{settings: archive + "restore_command = ''", before: signal, alarm: "archiving"},
 		{settings: archive + restore, before: signal},
-		{settings: archive + restore + "recovery_target_timeline = latest\nrecovery_target_time = ''", before: signal},
+		{settings: archive + restore + "recovery_target_time = ''", before: signal},
+		{settings: archive + restore + "recovery_target_timeline = latest", before: signal, alarm: "archiving"},
 		{settings: archive + restore + "recovery_target_time = '2026-01-01'", before: signal, alarm: "recovery_target"},
 		{settings: "recovery_target_time = '2026-01-01'"},
 		{settings: replica, note: "replica"},

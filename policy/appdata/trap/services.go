@@ -90,7 +90,7 @@ var services = []Service{
 	},
 	{units: []string{"dnsmasq"}, settings: "/etc/dnsmasq.d/*", more: "/etc/dnsmasq.conf", spread: dnsmasqLeases},
 	{
-		units: []string{"named", "bind"}, programs: []string{"named"}, settings: "/etc/bind/named.conf", more: "/etc/named.conf",
+		units: []string{"named", "bind9"}, programs: []string{"named"}, settings: "/etc/bind/named.conf", more: "/etc/named.conf",
 		files: []string{"/var/lib/bind/*.jnl", "/var/cache/bind/*.nz[df]", "/var/named/*.jnl", "/var/named/*.nz[df]"},
 		traps: []trap{{
 			text: "BIND keeps its DNSSEC keys and the zones of rndc addzone in the directory of its options, such as /var/cache/bind, " +
@@ -183,14 +183,14 @@ func (a App) lacks(dir string) bool {
 	return !a.Moves(dir) && !slices.ContainsFunc(a.State, func(p Place) bool { return p.Path == dir })
 }
 
-// version matches the end of a name such as postgresql-16 or bind9.
-var version = regexp.MustCompile(`-?[\d.]+$`)
+// versioned matches a name such as postgresql-16. For other services, such a number is that of a second instance.
+var versioned = regexp.MustCompile(`^(postgresql)-?[\d.]+$`)
 
 // Find returns the service of the first name of a unit that it knows, or the zero value.
 func Find(units ...string) Service {
 	for _, unit := range units {
 		name, instance, _ := strings.Cut(strings.TrimSuffix(unit, ".service"), "@")
-		name = version.ReplaceAllString(name, "")
+		name = versioned.ReplaceAllString(name, "$1")
 		if i := slices.IndexFunc(services, func(s Service) bool { return slices.Contains(s.units, name) }); i >= 0 {
 			s := services[i]
 			s.instance = instance

@@ -60,6 +60,11 @@ func (s Settings) value(key string) string {
 // emptyValue is the value of a key that is set to nothing.
 const emptyValue = `""`
 
+// word returns a value such as on, without the rest of a list in YAML.
+func (s Settings) word(key string) string {
+	return strings.ToLower(strings.TrimRight(s.value(key), ",]"))
+}
+
 func (s Settings) isSet(key string) bool {
 	value := s.value(key)
 	return value != "" && value != emptyValue

@@ -130,6 +130,7 @@ func TestTheSettingsSayWhereTheStateIs(t *testing.T) {
 		{"postgresql@15-main.service", "data_directory = '/srv/pg'\t\t# another directory", "/srv/pg"},
 		{"postgresql-16.service", "PGDATA=/var/lib/pgsql/16/data/", "/var/lib/pgsql/16/data"},
 		{"valkey-server.service", "", "/var/lib/valkey"},
+		{"redis-6380.service", "", ""},
 		{"nginx.service", "dir /srv", ""},
 	} {
 		if got, _ := Find(c.unit).State(Lines(c.settings)); got != c.want {

@@ -134,6 +134,9 @@ func (r *Reloader) plan(c *config.Config) (config.Reload, error) {
 			running.Started = append(running.Started, a.Name)
 		}
 	}
+	for name := range r.Runners.defs.InGo {
+		running.InGo = append(running.InGo, policy.App(name))
+	}
 	running.Check = func(app config.App) error {
 		def := r.Runners.definition(c, app)
 		def.Runs = slices.Contains(st.Instances, app.Name)

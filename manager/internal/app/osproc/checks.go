@@ -12,11 +12,9 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/async"
-	"github.com/regent/regent/internal/host/procinfo"
 	"github.com/regent/regent/manager/internal/app/run"
 	"github.com/regent/regent/manager/local/samehost"
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/policy/appdata/trap"
 )
 
 // startChecks prepares the checks of an instance, and adds their variables to the execCall. end() returns
@@ -49,15 +47,6 @@ func (r *Runner) startChecks(i *run.Instance, s run.Start, login NATS, id identi
 		commands.awaitLast(i)
 		socket.close()
 	}, nil
-}
-
-// recoveryOf looks at the processes of an instance.
-func (r *Runner) recoveryOf(pids []int) trap.Recovery {
-	processes := make([]trap.Process, len(pids))
-	for i, pid := range pids {
-		processes[i] = trap.Process{Name: procinfo.Name(pid), Title: func() string { return procinfo.CommandLine(pid) }}
-	}
-	return trap.RecoveryOf(processes, len(r.Command.Data) > 0 || len(r.Command.Mounts) > 0)
 }
 
 // Watch repeats a check that belongs to no instance, until ctx ends. The check's processes are recorded under

@@ -173,7 +173,7 @@ func (r *Runner) supervise(i *run.Instance, s run.Start, c *child, call execCall
 	if f := b.freezer(c, pauses.IsWanted()); f != nil {
 		forbidFreeze = i.AllowFreeze(f)
 	}
-	i.AllowRecovery(r.Command.Checks, func() trap.Recovery { return r.recoveryOf(b.processes(c)) })
+	i.AllowRecovery(r.Command.Checks, func() trap.Recovery { return r.Command.recoveryOf(b.processes(c)) })
 	if err := r.startBody(i, b, c, call); err != nil {
 		forbidFreeze()
 		return run.Result{StopErr: b.stopError(c.killAndReap())}, err

@@ -20,7 +20,9 @@ import (
 var refusalsOfAName = []statusError{http.StatusBadRequest, http.StatusNotFound, http.StatusMisdirectedRequest}
 
 // HealthProbe is a NetworkProbe that does not blame the app for the name in the check.
-func HealthProbe(c policy.Check) Probe {
+func HealthProbe(c policy.Check) Probe { return healthProbe(c, "", "80", "443") }
+
+func healthProbe(c policy.Check, webPorts ...string) Probe {
 	probe := NetworkProbe(c)
 	page, err := url.Parse(c.HTTP)
 	if err != nil {
@@ -28,6 +30,8 @@ func HealthProbe(c policy.Check) Probe {
 	}
 	_, err = netip.ParseAddr(page.Hostname())
 	namesNoSite := err == nil || page.Hostname() == "localhost"
+	// Such a check only asks whether the web server answers. On another port is an app, whose first page may be meant.
+	isFrontDoor := page.RequestURI() == "/" && slices.Contains(webPorts, page.Port())
 	top := c
 	top.HTTP = page.ResolveReference(&url.URL{Path: "/"}).String()
 	probeTop := NetworkProbe(top)
@@ -37,10 +41,10 @@ func HealthProbe(c policy.Check) Probe {
 		status, _ := errors.AsType[statusError](err)
 		isRefusal := namesNoSite && slices.Contains(refusalsOfAName, status)
 		switch {
-		case isRefusal && page.RequestURI() == "/": // such a check only asks whether the server answers
+		case isRefusal && isFrontDoor:
 			return nil
 		case isRefusal && errors.Is(probeTop(ctx), status), namesNoSite && isRefusedHandshake(err):
-			return notChecked("the server refuses a request without the name of a site (%v). Write that name into the URL", err)
+			return notChecked("the server refuses the request (%v). If it needs the name of a site, write that into the URL", err)
 		case isAboutTheName(err):
 			return notChecked("%v", err)
 		}

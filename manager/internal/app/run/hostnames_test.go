@@ -21,8 +21,8 @@ const (
 	noResult = "has no result"
 )
 
-func verdictOf(t *testing.T, c policy.Check) string {
-	switch err := HealthProbe(c)(t.Context()); {
+func verdictOf(t *testing.T, c policy.Check, webPorts ...string) string {
+	switch err := healthProbe(c, webPorts...)(t.Context()); {
 	case err == nil:
 		return passes
 	case errors.Is(err, policy.ErrNotChecked):
@@ -55,8 +55,11 @@ func TestAServerMayRefuseTheNameInAHealthCheck(t *testing.T) {
 			}
 		}))
 		check := policy.Check{HTTP: server.URL + c.page}
-		if got := verdictOf(t, check); got != c.want {
+		if got := verdictOf(t, check, server.URL[strings.LastIndex(server.URL, ":")+1:]); got != c.want {
 			t.Errorf("%+v: the check %s", c, got)
+		}
+		if got := verdictOf(t, check); (got == passes) != (c.top == 301) || (got == fails) != (c.want == fails) {
+			t.Errorf("%+v: on the port of an app, the check %s", c, got)
 		}
 		if err := NetworkProbe(check)(t.Context()); (err == nil) != (c.other == 301) {
 			t.Errorf("%+v: a ready check gives %v", c, err)

@@ -18,14 +18,14 @@ const (
 
 // recoveryWatch looks at the processes of an instance.
 type recoveryWatch struct {
-	look     func() trap.Recovery
-	hasLimit bool // the app has a start_timeout, which holds for a recovery too
+	look  func() trap.Recovery
+	limit time.Duration // the app's start_timeout, which holds for a recovery at the start too; 0: none
 }
 
 // AllowRecovery prolongs the start while look() finds a database, unless the app has a limit of its own.
 // Failed health checks don't count during a recovery. look() may block.
 func (i *Instance) AllowRecovery(c policy.Checks, look func() trap.Recovery) {
-	w := &recoveryWatch{look: look, hasLimit: c.StartTimeout > 0}
+	w := &recoveryWatch{look: look, limit: c.StartTimeout}
 	i.recovery.Store(w)
 	go func() {
 		for !async.ReceiveWithin(i.ending, i.started, recoveryLookEvery) && i.ending.Err() == nil && !async.Closed(i.gone) {
@@ -39,17 +39,20 @@ func (i *Instance) AllowRecovery(c policy.Checks, look func() trap.Recovery) {
 // mayStillLoad reports whether a start that is not complete must go on.
 func (i *Instance) mayStillLoad() bool {
 	w := i.recovery.Load()
-	return w != nil && !w.hasLimit && w.look() >= trap.MayRecover
+	return w != nil && w.limit == 0 && w.look() >= trap.MayRecover
 }
 
 // excuse marks a failed health check that a recovery explains. Without a ready check, only a health check that passes ends the start.
 func (i *Instance) excuse(failure error, c policy.Checks, h policy.Health) error {
 	w := i.recovery.Load()
-	if failure == nil || w == nil {
+	if failure == nil || w == nil || w.limit > 0 && !h.Passed && time.Since(i.launched) > w.limit {
 		return failure
 	}
-	isStarting := !h.Passed && !c.Ready.IsSet()
-	if isStarting && i.mayStillLoad() || w.look() == trap.Recovers {
+	needed := trap.Recovers
+	if !h.Passed && !c.Ready.IsSet() && w.limit == 0 {
+		needed = trap.MayRecover
+	}
+	if w.look() >= needed {
 		return fmt.Errorf("%w: %w", policy.ErrRecovering, failure)
 	}
 	return failure

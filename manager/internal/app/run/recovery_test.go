@@ -27,6 +27,7 @@ func TestARecoveryIsNeverBrokenOff(t *testing.T) {
 		{name: "a database that was ready", ready: "+", health: "-", recovery: trap.MayRecover, lives: 2 * time.Second},
 		{name: "a database that hangs", health: "+-", recovery: trap.MayRecover, lives: 3 * time.Second},
 		{name: "the port opens before the recovery", ready: "+", health: "-", recovery: trap.Recovers, lives: never},
+		{name: "and outlasts start_timeout", ready: "+", health: "-", limit: 10 * time.Second, recovery: trap.Recovers, lives: 13 * time.Second},
 		{name: "a recovery while it runs", health: "+-", limit: time.Second, recovery: trap.Recovers, lives: never},
 	} {
 		bubble.Test(t, func(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/regent/regent/manager/internal/resource/systemd"
 	"github.com/regent/regent/manager/local/samehost"
@@ -30,7 +31,9 @@ EnvironmentFile=-%[5]s
 `
 
 	// recoveryLine keeps systemd from killing a database that recovers or loads its data. The key start_timeout still sets a limit.
-	recoveryLine = "TimeoutStartSec=infinity\n"
+	// The time is not "infinity", so that StartTime can tell it from a unit's own.
+	recoveryLine = "TimeoutStartSec=3000d\n"
+	recoveryTime = 3000 * 24 * time.Hour
 )
 
 // The files of a oneshot unit.

@@ -193,7 +193,7 @@ func MayRun(name string) bool {
 
 // StartTime returns the unit's TimeoutStartSec, and whether systemd is starting the unit now. The time is 0 if systemd does not tell.
 func StartTime(ctx context.Context, name string) (limit time.Duration, starting bool) {
-	const unlimited = 10 * 365 * 24 * time.Hour
+	const usual, unlimited = 90 * time.Second, 10 * 365 * 24 * time.Hour
 	_ = withService(ctx, name, systemd.WorkMax, func(s conn) error {
 		micro, err := systemd.ServiceProperty[uint64](s.Conn, "TimeoutStartUSec")
 		if err != nil {
@@ -201,6 +201,9 @@ func StartTime(ctx context.Context, name string) (limit time.Duration, starting 
 		}
 		g, err := s.Glance()
 		limit = time.Duration(min(micro, uint64(unlimited/time.Microsecond))) * time.Microsecond
+		if limit == recoveryTime { // it is only for systemd's own wait
+			limit = usual
+		}
 		starting = g.Active == "activating"
 		return err
 	})

@@ -12,10 +12,11 @@ func init() {
 	const send = " | busybox nc -w 5 ${SERVER:-10.0.0.9} 8080"
 	addRecipe("Run a release with Mnesia", recipeRow{
 		packages: "erlang-mnesia", units: "store", program: "beam.smp",
-		install: `cp -r /src/tests/install/testdata/store /root; cd /root/store; LANG=C.UTF-8 rebar3 release
+		install: `printf '127.0.0.1 localhost\n127.0.1.1 %s\n' $(hostname) >/etc/hosts
+			cp -r /src/tests/install/testdata/store /root; cd /root/store; LANG=C.UTF-8 rebar3 release
 			cp -r _build/default/rel/store /opt; useradd --system --create-home --home-dir /var/lib/store --skel /dev/null store
 			printf '%s\n' [Service] User=store 'ExecStart=/opt/store/bin/store foreground' [Install] WantedBy=multi-user.target >/etc/systemd/system/store.service`,
-		before: "SERVER=127.0.0.1; until echo 0" + send + " | grep ok; do sleep 1; done",
+		before: "SERVER=127.0.0.1; until echo 0" + send + " | grep ok; do sleep 1; done; /opt/store/bin/store eval 'node().' | grep -x store@a",
 		write:  "echo $N" + send + " | grep ok",
 		read:   "echo all" + send + " | grep .",
 		onLoss: func(t *testing.T, c *cluster) {

@@ -11,7 +11,7 @@ import (
 func init() {
 	const postfix = "$(grep -q ^12 /etc/debian_version && echo postfix@- || echo postfix)"
 	const forOurClient = "postconf -e 'mydestination=$myhostname, example.org, localhost' local_destination_concurrency_limit=1\n"
-	const oldFolder = "systemctl restart " + postfix + " dovecot; doveadm mailbox create -u alice Old; echo 'Subject: 0' | doveadm save -u alice -m Old"
+	const oldFolder = "systemctl restart " + postfix + " dovecot; doveadm mailbox create -u alice Old; echo 'Subject: 0' | doveadm save -u alice -m Old; echo 'Subject: old' | doveadm save -u alice"
 	row := recipeRow{
 		packages: "postfix dovecot-core dovecot-imapd", units: "postfix " + postfix + " dovecot", program: "master",
 		prepare: logsQueues,
@@ -37,7 +37,7 @@ func init() {
 
 	row.heading, row.instead = "Postfix with Dovecot", "With Maildir"
 	row.before = forOurClient + `postconf home_mailbox=Maildir/
-		printf '%s\n' 'mail_driver = maildir' 'mail_path = ~/Maildir' 'mail_inbox_path =' >/etc/dovecot/local.conf
+		printf '%s\n' 'mail_driver = maildir' 'mail_path = ~/Maildir' 'mail_inbox_path = ~/Maildir' >/etc/dovecot/local.conf
 		! grep -q ^12 /etc/debian_version || echo 'mail_location = maildir:~/Maildir' >/etc/dovecot/local.conf
 		` + oldFolder
 	addRecipe("Postfix with Maildir", row)

@@ -114,7 +114,7 @@ func TestTooManyFilesShareASum(t *testing.T) {
 	}
 }
 
-var packagedFiles = map[string]string{"/etc/web/added.conf": "", "/etc/default/web": "", "/etc/default/other": "", "/etc/logrotate.d/web": "", "/etc/lib/lib.conf": ""}
+var packagedFiles = map[string]string{"/etc/web/added.conf": "", "/etc/default/web": "", "/etc/default/other": "", "/etc/logrotate.d/web": "", "/etc/lib/lib.conf": "", "/etc/runit/runsvdir/web": ""}
 
 func needs(t *testing.T, program string) {
 	if _, err := exec.LookPath(program); err != nil {
@@ -127,7 +127,7 @@ func TestDebianPackages(t *testing.T) {
 	m, status := newMachine(t, packagedFiles), ""
 	for _, p := range [][3]string{
 		{"web", "Depends: lib (>= 1), web-common (= 1), shell", "/sbin/web"},
-		{"web-common", "Section: web", "/etc\n/etc/web\n/etc/default\n/etc/default/web\n/etc/logrotate.d/web"},
+		{"web-common", "Section: web", "/etc\n/etc/web\n/etc/default\n/etc/default/web\n/etc/logrotate.d/web\n/etc/runit\n/etc/runit/runsvdir"},
 		{"lib", "Section: libs", "/etc/lib"},
 		{"shell", "Essential: yes", "/bin/sh\n/etc/lib"},
 	} {

@@ -39,7 +39,7 @@ func mayHoldSettings(dir string) bool {
 // sharedDirs are the directories in /etc to which many packages add a file. All that end in ".d" count too.
 var sharedDirs = strings.Fields(`alternatives apm apparmor apt avahi cron.daily cron.hourly cron.monthly cron.weekly dbus-1 default dhcp dpkg emacs
 	fail2ban firewalld init kernel letsencrypt logcheck monit munin needrestart network NetworkManager networkd-dispatcher opt pki pm polkit-1 ppp
-	resolvconf security selinux skel ssl sv sysconfig systemd udev ufw X11 xdg`)
+	resolvconf runit security selinux skel ssl sv sysconfig systemd udev ufw X11 xdg`)
 
 // topOf returns the entry of /etc that has the file, and whether other programs keep their files there too.
 func topOf(file string) (top string, isShared bool) {

@@ -17,11 +17,11 @@ var foreignFiles = []foreignFile{
 	},
 	{
 		regexp.MustCompile(`(^|[/.])vm\.args(\.\w+)?$`), regexp.MustCompile(`(?m)^-(s?name|setcookie)[ \t]`),
-		"a vm.args file with flags of the Erlang VM", "it stays in your release, which regent runs as a command. See docs/erlang.md",
+		"a vm.args file with flags of the Erlang VM", "it stays in your release. To run that as an app, see docs/erlang.md",
 	},
 	{
 		regexp.MustCompile(`\.exs$`), regexp.MustCompile(`(?m)^(import Config|use Mix\.Config|defmodule )`),
-		"an Elixir script (.exs)", "regent does not run Elixir's settings. Write a YAML file, and run your release as a command. See docs/erlang.md",
+		"an Elixir script (.exs)", "regent does not run Elixir's settings. To run a release as an app, see docs/erlang.md",
 	},
 }
 

@@ -44,6 +44,10 @@ func init() {
 		equal(t, "the commit that only the archive had", owner.asRoot(t, asPostgres+"'select n from last'"), "17")
 		owner.asRoot(t, archivesNow)
 		equal(t, "the failures of the archiver", owner.asRoot(t, asPostgres+"'select failed_count from pg_stat_archiver'"), "0")
+
+		owner.asRoot(t, asPostgres+"'insert into cache values (2)'")
+		owner.despite(t, electing, "sudo regent restart postgresql")
+		owner.awaits(t, asPostgres+"'select n from cache'", "2")
 	}
 	addRecipe("PostgreSQL with an archive", archiving)
 }

@@ -6,6 +6,7 @@ package trap
 import (
 	"regexp"
 	"slices"
+	"strings"
 )
 
 // The files in PostgreSQL's directory. Debian keeps the first two in /etc.
@@ -26,10 +27,13 @@ var postgresTraps = []trap{
 	{
 		text: "after a failover, PostgreSQL's archiving would fail for ever, and its archive would have commits that the database has lost. " +
 			beginTimelines,
-		isOpen: func(a App) bool {
-			archives := slices.Contains([]string{"on", "always", "true", "yes", "1"}, a.Settings.word("archive_mode"))
-			return a.Keys.Copies && archives && !a.beginsTimelines()
-		},
+		isOpen:  func(a App) bool { return a.archivesCopiedData() && !a.beginsTimelines() },
+		isAlarm: true,
+	},
+	{
+		text: "after a failover, PostgreSQL may archive a file again. Its archive_command refuses that, so it would fail for ever. " +
+			"Let the command compare the two files with cmp" + seeArchive,
+		isOpen:  func(a App) bool { return a.archivesCopiedData() && a.Settings.refusesArchivedFiles() },
 		isAlarm: true,
 	},
 	{
@@ -45,6 +49,22 @@ var postgresTraps = []trap{
 			beginTimelines,
 		isOpen: func(a App) bool { return a.Keys.Copies && a.Settings.admitsReplicas() && !a.beginsTimelines() },
 	},
+}
+
+func (a App) archivesCopiedData() bool {
+	return a.Keys.Copies && slices.Contains([]string{"on", "always", "true", "yes", "1"}, a.Settings.word("archive_mode"))
+}
+
+// refusesTwice matches the example in PostgreSQL's manual.
+var refusesTwice = regexp.MustCompile(`archive_command\W+test ! -[ef] \S+ && cp [^|;]*$`)
+
+func (s Settings) refusesArchivedFiles() bool {
+	for _, line := range slices.Backward(s) {
+		if strings.Contains(line, "archive_command") {
+			return refusesTwice.MatchString(line)
+		}
+	}
+	return false
 }
 
 // beginsTimelines needs the present timeline as the target. A later one in the archive may be that of a restored backup.

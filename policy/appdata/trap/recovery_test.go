@@ -61,6 +61,7 @@ func TestWhatFollowsADatabaseIsProtected(t *testing.T) {
 		signal  = "/usr/bin/touch /data/recovery.signal"
 		archive = "archive_mode = on\n"
 		restore = "restore_command = 'cp /wal/%f %p'\nrecovery_target_timeline = current\n"
+		once    = "archive_command = 'test ! -f /wal/%f && cp %p /wal/%f'\n"
 		replica = "host replication all 10.0.0.7/32 scram-sha-256\n"
 	)
 	for _, c := range []struct{ settings, before, health, alarm, note string }{
@@ -75,6 +76,8 @@ func TestWhatFollowsADatabaseIsProtected(t *testing.T) {
 		{settings: archive + restore, alarm: "archiving"},
 		{settings: archive + "restore_command = ''", before: signal, alarm: "archiving"},
 		{settings: archive + restore, before: signal},
+		{settings: archive + restore + once, before: signal, alarm: "cmp"},
+		{settings: archive + restore + once + "archive_command = 'test ! -f /wal/%f && cp %p /wal/%f || cmp %p /wal/%f'", before: signal},
 		{settings: archive + restore + "recovery_target_time = ''", before: signal},
 		{settings: archive + restore + "recovery_target_timeline = latest", before: signal, alarm: "archiving"},
 		{settings: archive + restore + "recovery_target_time = '2026-01-01'", before: signal, alarm: "recovery_target"},

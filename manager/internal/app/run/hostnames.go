@@ -44,7 +44,7 @@ func healthProbe(c policy.Check, webPorts ...string) Probe {
 		case isRefusal && isFrontDoor:
 			return nil
 		case isRefusal && errors.Is(probeTop(ctx), status), namesNoSite && isRefusedHandshake(err):
-			return notChecked("the server refuses the request (%v). If it needs the name of a site, write that into the URL", err)
+			return notChecked("the server refuses it (%v). Correct its URL: the path, or the name of the site", err)
 		case isAboutTheName(err):
 			return notChecked("%v", err)
 		}

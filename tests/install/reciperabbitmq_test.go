@@ -17,7 +17,7 @@ for kind in kinds:
     channel.basic_publish("", kind, os.environ["N"], pika.BasicProperties(delivery_mode=2), mandatory=True)
 EOF`
 	addRecipe("RabbitMQ", recipeRow{
-		packages: "rabbitmq-server", units: "rabbitmq-server", program: "beam.smp",
+		packages: "rabbitmq-server", units: "rabbitmq-server", program: "beam.smp", choices: "--data-from rabbitmq=a",
 		install: "openssl rand -base64 42 >/var/lib/rabbitmq/.erlang.cookie",
 		before: `rabbitmqctl add_user alice secret; rabbitmqctl set_permissions alice '.*' '.*' '.*'
 			BROKER=127.0.0.1 N=0 ` + connect + `for kind in kinds:

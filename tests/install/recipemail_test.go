@@ -10,7 +10,10 @@ import (
 // A record is a mail that arrives by SMTP, and is read by IMAP. The record 0 is in a folder, which Debian keeps in the user's home.
 func init() {
 	const postfix = "$(grep -q ^12 /etc/debian_version && echo postfix@- || echo postfix)"
-	const forOurClient = "postconf -e 'mydestination=$myhostname, example.org, localhost' local_destination_concurrency_limit=1\n"
+	// A mail that arrives while Postfix stops is put off, by default for five minutes. The test would take it for lost.
+	const forOurClient = `postconf -e 'mydestination=$myhostname, example.org, localhost' local_destination_concurrency_limit=1
+		postconf -e queue_run_delay=1s minimal_backoff_time=1s maximal_backoff_time=2s
+		`
 	const oldFolder = "systemctl restart " + postfix + " dovecot; doveadm mailbox create -u alice Old; echo 'Subject: 0' | doveadm save -u alice -m Old; echo 'Subject: old' | doveadm save -u alice"
 	row := recipeRow{
 		packages: "postfix dovecot-core dovecot-imapd", units: "postfix " + postfix + " dovecot", program: "master",

@@ -17,8 +17,9 @@ var databases = []string{
 var loaders = []string{"beam.smp", "named"}
 
 // StartsDatabase reports whether the commands of a unit start a program that may have to recover.
+// A loader keeps the limit of its unit, because nothing else would end a start that hangs.
 func StartsDatabase(commands [][]string) bool {
-	return slices.ContainsFunc(programsIn(commands), Shape{HasData: true}.isDatabase)
+	return slices.ContainsFunc(programsIn(commands), Shape{}.isDatabase)
 }
 
 // Shape is what the files say about an app.

@@ -45,7 +45,7 @@ func TestWhichUnitsStartADatabase(t *testing.T) {
 		"/usr/pgsql-16/bin/postgres -D ${PGDATA}":                        true,
 		"/bin/sh -c set -f; exec /usr/sbin/mariadbd $MYSQLD_OPTS":        true,
 		"/usr/libexec/mysqld --basedir=/usr":                             true,
-		"/usr/sbin/named -f $OPTIONS":                                    true,
+		"/usr/sbin/named -f $OPTIONS":                                    false,
 		"/usr/bin/shop --database postgres":                              false,
 		"/usr/bin/prometheus-node-exporter":                              false,
 		"/usr/bin/shop --config /etc/postgres":                           false,

@@ -52,9 +52,14 @@ func (i *Instance) pausesChecks() bool {
 
 // sitOut waits for the end of an interruption, and reports whether there was one since the last call.
 func (i *Instance) sitOut(ctx context.Context) bool {
+	var loadedAt time.Time // a database that recovers is not busy at each look
 	for begin := time.Now(); i.pausesChecks() && async.Sleep(ctx, 100*time.Millisecond); {
 		i.wasInterrupted.Store(true)
-		if limit := i.interruption.Load().limit; time.Since(begin) > limit && !i.mayStillLoad() {
+		switch limit := i.interruption.Load().limit; {
+		case time.Since(begin) <= limit:
+		case i.mayStillLoad():
+			loadedAt = time.Now()
+		case time.Since(loadedAt) > recoveryLead:
 			i.MarkUnhealthy("it was interrupted, and has not come back within " + limit.String())
 		}
 	}

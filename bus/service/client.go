@@ -47,6 +47,8 @@ type Client struct {
 	// For makes the nodes treat each request as one of this person. It needs the cluster's own account.
 	For *Asker
 
+	Recent *Recent // may be nil
+
 	id string // see headerID
 }
 
@@ -212,9 +214,10 @@ func (c Client) awaitNode(ctx context.Context, n node.Name) error {
 // whether the node had a quorum at the last check.
 func (c Client) watchQuorum(ctx context.Context, n node.Name, giveUp context.CancelCauseFunc) bool {
 	ok, lastOK := true, time.Now()
-	for ; ; bus.Sleep(ctx, watchEvery) {
+	const firstLook = 100 * time.Millisecond // most requests are done by then
+	for pause := firstLook; bus.Sleep(ctx, pause); pause = watchEvery {
 		attempt, cancel := context.WithTimeout(ctx, AskMax)
-		doc, err := c.Status(attempt, n)
+		doc, err := c.RecentStatus(attempt, n, time.Now().Add(-watchEvery))
 		cancel()
 		if ctx.Err() != nil {
 			return ok
@@ -225,6 +228,7 @@ func (c Client) watchQuorum(ctx context.Context, n node.Name, giveUp context.Can
 			giveUp(ErrNoQuorum)
 		}
 	}
+	return ok
 }
 
 // Discover returns the sorted names of the cluster's nodes that answer. It returns when no more

@@ -149,8 +149,8 @@ func encodeReply(reply any, mayZip bool) *nats.Msg {
 	}
 	if mayZip && len(msg.Data) >= gzipMin {
 		var zipped bytes.Buffer
-		w := gzip.NewWriter(&zipped)
-		_, _ = w.Write(msg.Data) // a write to a buffer can't fail
+		w, _ := gzip.NewWriterLevel(&zipped, gzip.BestSpeed) // a status repeats itself, so more effort gains little
+		_, _ = w.Write(msg.Data)                             // a write to a buffer can't fail
 		_ = w.Close()
 		msg.Data = zipped.Bytes()
 		msg.Header.Set(headerEncoding, "gzip")

@@ -16,7 +16,7 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// stepsAtOnce keeps a login below its limit for the status. A step asks for it each second, and twice at its end.
+// stepsAtOnce keeps a login below its limit for the status. A stop asks for it at its end.
 const stepsAtOnce = 20
 
 // batch has steps of one kind, in the order of the plan.

@@ -212,7 +212,7 @@ func (t *target) connect(ctx context.Context, user cred.User) (*client, error) {
 	if addr := bus.ClearText(c.nc); addr != "" {
 		c.warnOfServer(addr+" has no TLS: "+bus.ClearTextRisk, bus.ClearTextHint)
 	}
-	c.Service = service.Client{Conn: c.nc, Cluster: bus.Cluster(t.cluster), Key: t.key}
+	c.Service = service.Client{Conn: c.nc, Cluster: bus.Cluster(t.cluster), Key: t.key, Recent: service.NewRecent()}
 	if c.authority != nil && user == cred.Holder {
 		c.Service.Key = c.authority.Get().PublicKey(user)
 		c.APIPrefix = domainPrefix(cred.RoleDomain)

@@ -27,8 +27,9 @@ import (
 // waitsForUser.
 
 const (
-	noticeAfter = 2 * time.Second
-	noticeEvery = 500 * time.Millisecond // how often the reason is checked
+	noticeAfter    = 2 * time.Second
+	noticeEvery    = 500 * time.Millisecond // how often the reason is checked
+	noticeEveryMax = 3 * time.Second
 )
 
 // waiter watches one run of a command.
@@ -124,14 +125,19 @@ func (w *waiter) watch(ctx context.Context, out io.Writer, endless bool) {
 	told := notices{changes: explain.Told{}}
 	var lastHint string
 	var wasConnected bool
-	for pause := noticeAfter; bus.Sleep(ctx, pause); pause = noticeEvery {
+	for pause := noticeAfter; bus.Sleep(ctx, pause); {
+		pause = noticeEvery
 		c, steps := w.current()
 		wasConnected = wasConnected || c != nil
 		if len(steps) == 0 && (c == nil || endless) || slices.ContainsFunc(steps, func(s *remote.Wait) bool { return s.ForUser }) {
 			continue
 		}
 		s := w.subjectOf(steps)
+		began := time.Now()
 		holdup := s.holdup(ctx, c)
+		if holdup.Obstacle == "" { // the status of a large cluster is costly, and the command should have the processors
+			pause = min(max(30*time.Since(began), noticeEvery), noticeEveryMax)
+		}
 		now, left := w.current()
 		if over := len(steps) > 0 && len(left) == 0; over || ctx.Err() != nil || now != c {
 			continue

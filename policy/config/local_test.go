@@ -67,7 +67,7 @@ func TestWritingEachChangesNothingOnANode(t *testing.T) {
 	files := yamlConfig(t, machinesABC+"defaults: {nodes: each}\napps: {web: {command: [x]}}")
 	lease, _ := old.Timing(false)
 	r := PlanReload(Running{Config: old, Lease: lease, Runs: []policy.App{"web"}}, files)
-	if len(r.Changes) > 0 || !maps.Equal(old.Compared("regent@a", lease), files.Compared("regent@a", lease)) || !maps.Equal(old.OwnSettings(), files.OwnSettings()) {
+	if len(r.Changes) > 0 || !maps.Equal(new(Printer).Compared(old, "regent@a", lease), new(Printer).Compared(files, "regent@a", lease)) || !maps.Equal(old.OwnSettings(), files.OwnSettings()) {
 		t.Errorf("a reload changes %+v, or the hashes differ", r.Changes)
 	}
 	if !files.Apps[0].Local || !strings.Contains(files.YAML(), "nodes: each") || strings.Contains(old.YAML(), "each") {

@@ -162,6 +162,8 @@ func (node Running) compareApp(old, wanted *App) (changes []Change) {
 		return []Change{{Key: appKey(old.Name), Effect: Removed}}
 	case old == nil:
 		return []Change{{Key: appKey(wanted.Name), Effect: Added, Detail: quoteListIfSet(wanted.Command)}}
+	case old.isLike(*wanted):
+		return nil
 	}
 	a, b := *old, *wanted
 	a.Local = a.Local && b.Local // compare the same keys

@@ -122,3 +122,25 @@ func TestChangeOfStartPhasesNamesNoArguments(t *testing.T) {
 		t.Errorf("%+v", d)
 	}
 }
+
+func TestAPrinterFollowsEachChange(t *testing.T) {
+	load := func(text string) *Config {
+		c, err := Load(func(string) ([]byte, error) { return []byte(text), nil }, "f")
+		if err != nil {
+			t.Fatal(err)
+		}
+		return c
+	}
+	const other = "  z: {command: [z], nodes: [n@a, n@b]}\n"
+	first := load("apps:\n  a: {command: [x], nodes: [n@a, n@b]}\n" + other)
+	var p Printer
+	for _, keys := range []string{"command: [x]", "command: [y]", "command: [y], env: {A: b}", "command: [x]", "command: [y], env: {A: c}"} {
+		c := load("# moves each line\napps:\n  a: {" + keys + ", nodes: [n@a, n@b]}\n" + other)
+		if differing := p.OwnSettings(c).Differing(c.OwnSettings()); len(differing) > 0 {
+			t.Errorf("%s: the printer has old values of %v", keys, differing)
+		}
+		if !SameApp(first, c, "z") || SameApp(first, c, "a") != (keys == "command: [x]") {
+			t.Errorf("%s: SameApp is %t for a, and %t for z", keys, SameApp(first, c, "a"), SameApp(first, c, "z"))
+		}
+	}
+}

@@ -5,6 +5,7 @@ package config
 import (
 	"cmp"
 	"maps"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -41,12 +42,64 @@ func (s Settings) add(prefix string, keys []key) {
 }
 
 // OwnSettings returns everything that belongs to the node, and that "config apply" therefore leaves out.
-func (c *Config) OwnSettings() Settings {
+func (c *Config) OwnSettings() Settings { return new(Printer).OwnSettings(c) }
+
+// Printer remembers the settings of each app as text, so a configuration costs only as much as it differs from the last ones.
+// The zero value is ready.
+type Printer struct{ own, compared printed }
+
+// printed has the latest versions of each app. A node asks about the one that it runs, and the one in its files.
+type printed map[policy.App][]printedApp
+
+type printedApp struct {
+	App
+	text Settings
+}
+
+func (p *printed) of(a App) Settings {
+	known := (*p)[a.Name]
+	if i := slices.IndexFunc(known, func(k printedApp) bool { return k.isLike(a) }); i >= 0 {
+		return known[i].text
+	}
+	text := a.hashedSettings()
+	*p = put(*p, a.Name, append(known[max(len(known)-1, 0):], printedApp{a, text}))
+	return text
+}
+
+// isLike is true only if two apps have the same settings. It is much quicker than a comparison of their texts.
+func (a App) isLike(b App) bool {
+	a.entry.nodesAt, a.entry.timeoutAt = b.entry.nodesAt, b.entry.timeoutAt
+	return reflect.DeepEqual(a, b)
+}
+
+// OwnSettings is Config.OwnSettings.
+func (p *Printer) OwnSettings(c *Config) Settings {
 	s := c.nodeSettings()
 	for _, a := range c.Apps {
-		maps.Copy(s, a.hashedSettings())
+		maps.Copy(s, p.own.of(a))
 	}
 	return s
+}
+
+// SameApp reports whether two configurations certainly say the same about an app, and about the apps that it runs with.
+func SameApp(a, b *Config, app policy.App) bool {
+	members := a.Together(app)
+	if !slices.Equal(members, b.Together(app)) || !policy.SameSpecs(a.specsOf(app), b.specsOf(app)) {
+		return false
+	}
+	own, ok := a.App(app)
+	return ok && !slices.ContainsFunc(slices.Concat(members, own.With, own.Beside, []policy.App{app}), func(member policy.App) bool {
+		x, inA := a.App(member)
+		y, inB := b.App(member)
+		return !inA || !inB || !x.isLike(*y)
+	})
+}
+
+func (c *Config) specsOf(app policy.App) []policy.Spec {
+	if s := policy.FindSpec(c.Specs, app); s != nil {
+		return []policy.Spec{*s}
+	}
+	return nil
 }
 
 // nodeSettings returns the keys that are neither a part of the specification nor of an app. It also leaves out remote_apply,
@@ -94,7 +147,10 @@ const comparedAppsMax = 100
 // Compared returns the settings that are usually the same on all nodes: the timing, the ports, and one
 // entry "apps.APP" for each app that has a command. Its addresses have an entry of their own, because they must be the same.
 // A client node needs no timing and no ports in its files.
-func (c *Config) Compared(self node.Name, lease policy.Lease) Settings {
+func (p *Printer) Compared(c *Config, self node.Name, lease policy.Lease) Settings {
+	if lease.ShortIsDefault { // the same file gives a node of 0.6.0, or one with apps in Go, only the long lease
+		lease.Short = 0
+	}
 	s := Settings{"lease": (cmp.Or(lease.Short, lease.TTL) - lease.Reset).String(), "kv_outage": lease.KVOutage.String(), "ports": inline(c.portKeys()).print()}
 	if c.ClientOnly(self) {
 		unset := map[string]bool{"lease": c.Lease == 0, "kv_outage": c.KVOutage == 0, "ports": c.Ports == defaultPorts}
@@ -107,7 +163,7 @@ func (c *Config) Compared(self node.Name, lease policy.Lease) Settings {
 	apps := slices.DeleteFunc(slices.Clone(c.Apps), func(a App) bool { return !a.Defined() })
 	texts := convert(apps, func(a App) string {
 		a.StopTimeoutGiven, a.RestartGiven = true, true // nodes of version 0.2.0 hash the defaults, too
-		return printMap(a.hashedSettings(), plain)
+		return printMap(p.compared.of(a), plain)
 	})
 	if len(apps) > comparedAppsMax {
 		s["apps"] = strings.Join(texts, "")

@@ -101,8 +101,16 @@ func dependsOnOtherApps(s *status.App) bool {
 
 // reweigh describes the app again if one of its nodes has got or lost other apps.
 func (m *display) reweigh(a *app, old *status.App, load weights) *status.App {
-	if slices.ContainsFunc(old.Candidates, func(c status.Candidate) bool { return c.Weight != load[c.Node] }) {
+	if !slices.ContainsFunc(old.Candidates, func(c status.Candidate) bool { return c.Weight != load[c.Node] }) {
+		return old
+	}
+	if slices.ContainsFunc(a.Spec.Groups, func(equals []node.Name) bool { return len(equals) > 1 }) { // the weights choose among equals
 		return m.describe(a, load)
 	}
-	return old
+	next := *old
+	next.Candidates = slices.Clone(old.Candidates)
+	for i := range next.Candidates {
+		next.Candidates[i].Weight = load[next.Candidates[i].Node]
+	}
+	return &next
 }

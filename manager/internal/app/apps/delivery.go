@@ -224,7 +224,7 @@ func (r *Reloader) check(ctx context.Context, step applying.Request) applying.An
 		}
 	}
 	a.Changes, a.Files = plan.Changes, r.survey(r.withOwnJobs(c), plan)
-	a.InUse = r.Agent.Config().OwnSettings().Hashed(keys.Hasher())
+	a.InUse = r.ownSettings(r.Agent.Config()).Hashed(keys.Hasher())
 	return a
 }
 

@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"maps"
 	"os"
 	"time"
 
@@ -133,7 +134,7 @@ func (r *Reloader) noteInUse(c *config.Config) {
 			contents[name], err = readRegular(name)
 			return contents[name], err
 		}, time.LoadLocation)
-		if err != nil || !present.RemoteApply || !sameSettings(present, c) {
+		if err != nil || !present.RemoteApply || !r.sameSettings(present, c) {
 			return nil // somebody has changed the files meanwhile
 		}
 		f, err := findConfigFile(present.RemoteApplyFile())
@@ -147,6 +148,6 @@ func (r *Reloader) noteInUse(c *config.Config) {
 	}
 }
 
-func sameSettings(a, b *config.Config) bool {
-	return len(a.OwnSettings().Differing(b.OwnSettings())) == 0 && policy.SameSpecs(a.Specs, b.Specs)
+func (r *Reloader) sameSettings(a, b *config.Config) bool {
+	return maps.Equal(r.ownSettings(a), r.ownSettings(b)) && policy.SameSpecs(a.Specs, b.Specs)
 }

@@ -73,6 +73,9 @@ type Reloader struct {
 
 	watched sync.Map // policy.App → *watched
 
+	printing sync.Mutex
+	printer  config.Printer
+
 	reception reception
 	rechecks  rechecks
 
@@ -305,7 +308,7 @@ func (r *Reloader) record(changes []config.Change) {
 // Serve answers a request. Without the ID of a plan, it reads the files and makes a plan.
 func (r *Reloader) Serve(ctx context.Context, id string) (reply service.ReloadReply, err error) {
 	a := r.Roster.Keys.Get()
-	reply.Cookie, reply.Hashes = a.Fingerprint(), r.Agent.Config().OwnSettings().Hashed(a.Hasher())
+	reply.Cookie, reply.Hashes = a.Fingerprint(), r.ownSettings(r.Agent.Config()).Hashed(a.Hasher())
 	if id != "" {
 		reply.Changes, err = r.confirm(ctx, id)
 		if errors.Is(err, machine.RefuseFailed) {
@@ -477,7 +480,15 @@ func (r *Reloader) inUse() policy.Files { return r.hashesOf(r.Agent.Config()) }
 
 func (r *Reloader) hashesOf(c *config.Config) policy.Files {
 	a := r.Roster.Keys.Get()
-	return policy.Files{Cookie: a.Fingerprint(), Hashes: c.Compared(r.Roster.Self, r.Runners.Guard.Lease).Hashed(a.Hasher())}
+	r.printing.Lock()
+	defer r.printing.Unlock()
+	return policy.Files{Cookie: a.Fingerprint(), Hashes: r.printer.Compared(c, r.Roster.Self, r.Runners.Guard.Lease).Hashed(a.Hasher())}
+}
+
+func (r *Reloader) ownSettings(c *config.Config) config.Settings {
+	r.printing.Lock()
+	defer r.printing.Unlock()
+	return r.printer.OwnSettings(c)
 }
 
 // tell passes news about the files to the state machine. The caller holds r.mu.

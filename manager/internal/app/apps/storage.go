@@ -154,10 +154,18 @@ func (r *Reloader) renewStorage(old, next *config.Config) (await func(context.Co
 	}
 	r.forgetEscapes(next)
 	done := async.Go(func() {
-		async.Each(apps, func(_ int, app config.App) { r.remarkStorage(next, r.Runners.definition(next, app)) })
+		async.Each(changedAmong(apps, old, next), func(_ int, app config.App) { r.remarkStorage(next, r.Runners.definition(next, app)) })
 		async.Each(next.Apps, func(_ int, app config.App) { r.lookForEscape(next, app) })
 	})
 	return func(ctx context.Context) { async.ReceiveWithin(ctx, done, readFileMax) }
+}
+
+// changedAmong leaves out the plain commands that a reload has not touched. watchStorage looks at these again anyway.
+// The files of a unit or a project may have been edited together with the configuration.
+func changedAmong(apps []config.App, old, next *config.Config) []config.App {
+	return slices.DeleteFunc(slices.Clone(apps), func(a config.App) bool {
+		return a.Unit == "" && len(next.Specs) > 0 && config.SameApp(old, next, a.Name)
+	})
 }
 
 // surveyStorage returns what "regent apply" refuses and notes about the data of the apps.

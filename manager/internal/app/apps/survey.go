@@ -25,7 +25,7 @@ import (
 func (r *Reloader) survey(files *config.Config, plan config.Reload) *config.Survey {
 	s := plan.Survey(r.Agent.Config(), files, func(app policy.App) bool { return r.Runners.defs.InGo[string(app)] != nil })
 	st := r.Agent.Status()
-	s.ClusterSpecs, s.Hashes = st.Specs, files.OwnSettings().Hashed(r.Roster.Keys.Get().Hasher())
+	s.ClusterSpecs, s.Hashes = st.Specs, r.ownSettings(files).Hashed(r.Roster.Keys.Get().Hasher())
 	s.Specs = files.SpecsBeside(st.Specs, st.FirstVoters)
 	s.Storage = map[policy.App]string{}
 	var findings map[policy.App]trap.Findings

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/regent/regent/internal/host/disk"
@@ -73,14 +74,14 @@ type stateSearch struct {
 	outline systemdunit.Outline
 	service trap.Service
 
-	mounts  []procinfo.Mount
-	named   []string // the data and the disks of the group
-	covered []string // the same with "disposable", and each path also without links
+	mounts  func() []procinfo.Mount // most looks find no file, and need none
+	named   []string                // the data and the disks of the group
+	covered []string                // the same with "disposable", and each path also without links
 }
 
 func (d Definition) newStateSearch(t Traces, outline systemdunit.Outline) *stateSearch {
 	s := &stateSearch{Definition: d, traces: t, outline: outline, service: trap.Find(append(slices.Clone(outline.Names), d.Unit)...)}
-	s.mounts = procinfo.Mounts(procinfo.Self)
+	s.mounts = sync.OnceValue(func() []procinfo.Mount { return procinfo.Mounts(procinfo.Self) })
 	paths := []string{d.NodeDir}
 	for _, app := range d.mates() {
 		s.named = append(s.named, dirsOf(app)...)
@@ -107,7 +108,7 @@ func (d Definition) mates() []config.App {
 
 // stays reports whether a path without links would stay behind. It does not touch the path, which may be on a disk of the app.
 func (s *stateSearch) stays(file string) bool {
-	on := procinfo.MountAt(s.mounts, file)
+	on := procinfo.MountAt(s.mounts(), file)
 	mayBeAttached := on.Path != "/" && disks{s.Definition}.groupMayAttach()
 	return !within(s.covered, file) && on.IsLocalDisk() && !mayBeAttached
 }
@@ -165,7 +166,7 @@ func (s *stateSearch) openFiles() (all []trap.File) {
 	seen := map[string]bool{}
 	for _, pid := range s.traces.Processes {
 		for _, f := range procinfo.WrittenFiles(pid, &tables, seen) {
-			paths := f.PathsIn(s.mounts)
+			paths := f.PathsIn(s.mounts())
 			isCovered := slices.ContainsFunc(paths, func(file string) bool { return within(s.covered, file) })
 			if f.IsOutput || len(paths) == 0 || isCovered || !s.stays(paths[0]) {
 				continue
@@ -276,7 +277,7 @@ func isHomeOfPerson(dir string) bool {
 func (s *stateSearch) read(ctx context.Context, t trap.Tree, users []int, ofJobs []string) trap.Tree {
 	target := disk.WithoutLinks(t.Dir)
 	isMount := func(dir string) bool {
-		return slices.ContainsFunc(s.mounts, func(m procinfo.Mount) bool { return m.Path == dir })
+		return slices.ContainsFunc(s.mounts(), func(m procinfo.Mount) bool { return m.Path == dir })
 	}
 	storage.Explore(ctx, []string{t.Dir}, func(file string, entry fs.DirEntry) (enter bool) {
 		real := target + strings.TrimPrefix(file, t.Dir)

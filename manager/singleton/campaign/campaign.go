@@ -70,7 +70,7 @@ func Run(ctx context.Context, o Options, work Work) candidate.End {
 	if failure, ok := errors.AsType[Failure](context.Cause(ctx)); ok {
 		return candidate.End(failure)
 	}
-	c := &campaign{Options: o, work: work, inputs: make(chan candidate.Input, 64), machine: candidate.New(o.Config, now())}
+	c := &campaign{Options: o, work: work, inputs: make(chan candidate.Input, 64), warnings: make(chan candidate.Note, 1), machine: candidate.New(o.Config, now())}
 	stopped := ctx.Done()
 	c.ctx, c.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	c.store, c.history, c.hellos, c.notes = &store{campaign: c, wasLimited: errors.Is(o.Conn.LastError(), nats.ErrMaxSubscriptionsExceeded)}, newQueue(), newQueue(), newQueue()
@@ -88,6 +88,8 @@ func Run(ctx context.Context, o Options, work Work) candidate.End {
 		select {
 		case in := <-c.inputs:
 			inputs = append(inputs, in)
+		case note := <-c.warnings:
+			c.notes.add(func() { c.Note(note) })
 		case <-connection:
 			inputs = append(inputs, candidate.Reconnected{})
 		case <-stopped:
@@ -110,6 +112,7 @@ type campaign struct {
 	store   *store
 
 	history, hellos, notes *queue
+	warnings               chan candidate.Note // from workers, which may outlive the queues
 
 	ctx     context.Context // ends when Run returns
 	cancel  context.CancelFunc

@@ -1,6 +1,7 @@
 package campaign
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/bus"
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
@@ -53,8 +55,18 @@ func (s *store) open() error {
 	}
 	if s.changes, err = b.SubscribeSingleton(s.Name, func(stored candidate.Stored) { s.post(candidate.Changed{Stored: stored}) }); err == nil {
 		s.bucket.Store(b)
+		if s.MayFearElections() {
+			s.workers.Go(func() { s.warnOfElections(b) })
+		}
 	}
 	return err
+}
+
+func (s *store) warnOfElections(b *kv.Store) {
+	q, _ := b.Quorum(s.ctx) // after an error it still has the number of servers
+	if note, ok := s.ElectionWarning(candidate.Servers{Count: q.Servers, Leader: cmp.Or(q.Leader, s.Conn.ConnectedServerName())}); ok {
+		async.Offer(s.warnings, note)
+	}
 }
 
 func (s *store) look(look candidate.Look, running bool) {

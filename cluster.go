@@ -17,7 +17,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -25,6 +24,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/manager/peer"
 	"github.com/regent/regent/manager/unstable"
 	"github.com/regent/regent/policy/applying/program"
 )
@@ -44,10 +44,10 @@ type Cluster struct {
 	Dir string
 
 	// Lease is how long the other peers wait before they take the functions of a lost peer. It must be
-	// at least 3 s longer than Grace. Default: 18 s longer than Grace, so 20 s.
+	// at least 3 s longer than Grace. Default: 4 s longer than Grace, so 6 s. Off Linux it is 20 s.
 	Lease time.Duration
 	// Grace is the least time that a function has to return when its context ends. Nothing can stop a
-	// goroutine, so a function that is late ends the whole program. Default: 2 s.
+	// goroutine, so a function that is late can end the whole program. Default: 2 s, or down to 1 s if Lease has no room for that.
 	Grace time.Duration
 
 	// Logger gets the cluster's log. Default: slog.Default().
@@ -55,7 +55,7 @@ type Cluster struct {
 
 	mu        sync.Mutex
 	functions []program.Function
-	apps      map[string]func() manager.Application
+	code      map[string]peer.Function
 	mistakes  []error // of Go and Cron
 	conns     []*nats.Conn
 	begun     bool
@@ -65,17 +65,21 @@ type Cluster struct {
 
 // running is what Run has made.
 type running struct {
-	node  *manager.Node
 	peers program.Peers
+	view  atomic.Pointer[peer.View]
 }
 
-// Start describes one call of a function. Most functions need only these fields:
-//
-//	Epoch uint64    // grows each time a peer gets the function, so a database can refuse an earlier owner
-//	Due   time.Time // the time for which a function of Cron runs
-//
-// [manager.Start] lists the others.
-type Start = manager.Start
+// Start describes one call of a function. Most functions need only the first two fields.
+type Start struct {
+	Epoch uint64    // grows each time a peer gets the function, so a database can refuse an earlier owner
+	Due   time.Time // the time for which a function of Cron runs
+
+	App       manager.App       // the name of the function
+	Node      manager.NodeName  // this peer, as the command regent names it
+	StartType manager.StartType // why the function has come here
+	From      manager.NodeName  // the previous owner in a failover or takeover
+	NATS      *manager.NATS     // a login for an account that only this function uses
+}
 
 // Go adds a function that runs all the time, on one peer. It must work until its context ends, and then return.
 // If it returns earlier, even nil, or panics, it has crashed: the cluster calls it again, and tries the next peer if it keeps crashing.
@@ -102,7 +106,7 @@ func (c *Cluster) add(fn program.Function, f func(context.Context, Start) error)
 		err = errors.New("it comes too late, and will not run. Call Go and Cron before Run")
 	case f == nil:
 		err = errors.New("it is nil")
-	case c.apps[fn.Name] != nil:
+	case c.code[fn.Name] != nil:
 		err = errors.New("another function has this name")
 	}
 	if err != nil {
@@ -113,88 +117,77 @@ func (c *Cluster) add(fn program.Function, f func(context.Context, Start) error)
 		}
 		return err
 	}
-	if c.apps == nil {
-		c.apps = map[string]func() manager.Application{}
+	if c.code == nil {
+		c.code = map[string]peer.Function{}
 	}
 	c.functions = append(c.functions, fn)
-	c.apps[fn.Name] = func() manager.Application { return application(fn, f) }
+	c.code[fn.Name] = checked(fn, f)
 	return nil
 }
 
-func application(fn program.Function, f func(context.Context, Start) error) manager.Application {
-	return manager.Func(func(ctx context.Context, s Start) error {
+func checked(fn program.Function, f func(context.Context, Start) error) peer.Function {
+	return func(ctx context.Context, s manager.Start) error {
 		if fn.IsJob == s.Due.IsZero() {
 			return errors.New("one version of the program adds this function with Go, and another with Cron. Finish the deployment")
 		}
-		err := f(ctx, s)
+		err := f(ctx, Start{Epoch: uint64(s.Epoch), Due: s.Due, App: s.App, Node: s.Node, StartType: s.StartType, From: s.From, NATS: s.NATS})
 		if err == nil && !fn.IsJob && ctx.Err() == nil {
 			return errors.New("the function has returned nil before its context has ended")
 		}
 		return err
-	})
+	}
 }
 
 // Run takes part in the cluster until ctx ends. It then stops the functions, so that other peers take them at once, and
 // returns nil. It returns an error if a setting is wrong or this peer can't go on, but not if other peers or the network fail.
 // Call Run only once.
+//
+// On Linux, Run starts the program's file again, as a child that keeps the lease. The child never reaches main.
 func (c *Cluster) Run(ctx context.Context) error {
-	r, err := c.begin()
+	p, err := c.begin()
 	if err != nil {
 		return err
 	}
 	defer c.end()
-	exit := r.node.Run(ctx)
-	if ctx.Err() != nil {
-		return nil
+	if err := p.Run(ctx); err != nil && ctx.Err() == nil {
+		return fmt.Errorf("regent: %w", err)
 	}
-	return errors.New(strings.TrimSuffix("regent: "+exit.Reason+": "+program.Hint(exit.Hint), ": "))
+	return nil
 }
 
-func (c *Cluster) begin() (*running, error) {
+func (c *Cluster) begin() (peer.Program, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.begun {
-		return nil, errors.New("regent: Run was called before. Make a new Cluster")
+		return peer.Program{}, errors.New("regent: Run was called before. Make a new Cluster")
 	}
 	c.begun = true
-	r, err := c.newNode()
+	peers, err := c.check()
 	if err != nil {
 		c.endLocked()
-		return nil, err
+		return peer.Program{}, err
 	}
+	r := &running{peers: peers}
+	r.view.Store(&peer.View{})
 	c.running.Store(r)
-	return r, nil
+	return peer.Program{
+		Settings: peer.Settings{Peers: peers, Cookie: c.Cookie, Dir: c.Dir, Lease: c.Lease, Grace: c.Grace, Functions: c.functions},
+		Code:     c.code, Log: c.Logger, Show: func(v peer.View) { r.view.Store(&v) },
+	}, nil
 }
 
-func (c *Cluster) newNode() (*running, error) {
-	peers, cookie, err := c.settings()
+func (c *Cluster) check() (program.Peers, error) {
+	peers, _, err := c.settings()
 	if err != nil || len(c.mistakes) > 0 {
-		return nil, errors.Join(err, errors.Join(c.mistakes...))
+		return peers, errors.Join(err, errors.Join(c.mistakes...))
 	}
-	timing, err := program.NewTiming(c.Lease, c.Grace)
-	if err != nil {
-		return nil, fmt.Errorf("regent: %w", err)
-	}
-	config, err := unstable.ParseConfig(program.Config(peers, timing, c.functions))
-	if err != nil {
-		return nil, fmt.Errorf("regent: %w", err)
+	if _, err := program.NewTiming(c.Lease, c.Grace, program.InChild); err != nil {
+		return peers, fmt.Errorf("regent: %w", err)
 	}
 	if _, noHome := unstable.DefaultDataDir(peers.Self.Node); noHome != nil && c.Dir == "" {
-		return nil, errors.New("regent: Dir is empty, and this user has no home directory. Set Dir")
+		return peers, errors.New("regent: Dir is empty, and this user has no home directory. Set Dir")
 	}
-	o := manager.Options{
-		Name: string(peers.Self.Node), Config: config, Cookie: cookie, DataDir: c.Dir, Logger: c.Logger,
-		Apps: c.apps, Grace: timing.Grace, FollowDeployments: true,
-		Settings: unstable.Settings{Warden: unstable.WardenOff},
-	}
-	for _, fn := range c.functions {
-		o.Start = append(o.Start, manager.StartRequest{App: manager.App(fn.Name)})
-	}
-	node, err := manager.New(o)
-	if err != nil {
-		return nil, fmt.Errorf("regent: %w", err)
-	}
-	return &running{node: node, peers: peers}, nil
+	return peers, nil
 }
 
 func (c *Cluster) settings() (program.Peers, manager.Cookie, error) {
@@ -219,11 +212,9 @@ func (c *Cluster) Owner(name string) string {
 	if r == nil {
 		return ""
 	}
-	apps := r.node.Unstable().View().Apps
-	for i := range apps {
-		if a := &apps[i]; string(a.Name) == name && (a.State == manager.AppRunning || a.State == manager.AppStarting) {
-			return r.peers.EntryOf(a.Node)
-		}
+	owner, runs := r.view.Load().Owners[name]
+	if !runs {
+		return ""
 	}
-	return ""
+	return r.peers.EntryOf(owner)
 }

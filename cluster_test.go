@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	mathrand "math/rand/v2"
 	"net"
 	"slices"
 	"strings"
@@ -19,6 +18,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent"
+	"github.com/regent/regent/tests/kit/port"
 	"github.com/regent/regent/tests/kit/scope"
 	"github.com/regent/regent/tests/kit/wait"
 )
@@ -29,23 +29,15 @@ func newCookie() string {
 	return hex.EncodeToString(secret)
 }
 
-var nextPort atomic.Int32
-
-func init() { nextPort.Store(12000 + mathrand.Int32N(1500)) }
-
-// freePeer returns an address whose two ports are free. They lie below those that the system hands out.
+// freePeer returns an address whose two ports are reserved for this test.
 func freePeer(t *testing.T, host string) string {
-	isFree := func(port int32) bool {
-		l, err := net.Listen("tcp", fmt.Sprint(host, ":", port))
-		return err == nil && l.Close() == nil
+	_, number, _ := net.SplitHostPort(port.Peer(t))
+	l, err := net.Listen("tcp", host+":0")
+	if err != nil {
+		t.Skipf("can't listen on %s", host)
 	}
-	for range 100 {
-		if port := nextPort.Add(1); isFree(port) && isFree(port+2000) {
-			return fmt.Sprint(host, ":", port)
-		}
-	}
-	t.Skipf("can't listen on %s", host)
-	return ""
+	_ = l.Close()
+	return host + ":" + number
 }
 
 // lab runs the peers of a cluster inside the test. It fails the test if two copies of a function overlap.
@@ -154,9 +146,9 @@ func TestAFunctionMovesWhenItsPeerEnds(t *testing.T) {
 	}
 	l.await("billing", 0)
 	for i, nc := range conns {
-		_, port, _ := net.SplitHostPort(l.peers[i])
+		_, number, _ := net.SplitHostPort(l.peers[i])
 		wait.Seeing(t, "a connection to the own server", func() (string, bool) {
-			return nc.ConnectedAddr(), strings.HasSuffix(nc.ConnectedAddr(), ":"+port)
+			return nc.ConnectedAddr(), strings.HasSuffix(nc.ConnectedAddr(), ":"+number)
 		})
 	}
 
@@ -293,7 +285,7 @@ func TestRunNamesEachMistake(t *testing.T) {
 		"there are no Peers":                   func(c *regent.Cluster) { c.Peers = nil },
 		"Add a third peer":                     func(c *regent.Cluster) { c.Peers = c.Peers[:2] },
 		"openssl rand -hex 32":                 func(c *regent.Cluster) { c.Cookie = "secret" },
-		"Raise Lease to 5s":                    func(c *regent.Cluster) { c.Lease = 3 * time.Second },
+		"Raise Lease to 4s":                    func(c *regent.Cluster) { c.Lease = 3 * time.Second },
 		"Give it a unit":                       func(c *regent.Cluster) { c.Grace = 5 },
 		"another function has this name":       func(c *regent.Cluster) { _ = c.Cron("billing", "@daily", idle) },
 		`' ' is not allowed`:                   func(c *regent.Cluster) { _ = c.Go("my job", idle) },

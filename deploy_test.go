@@ -4,13 +4,17 @@ import (
 	"context"
 	"fmt"
 	"strings"
-	"sync/atomic"
 	"testing"
 
+	"github.com/nats-io/nats.go"
+
 	"github.com/regent/regent"
+	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/policy/applying/program"
 	"github.com/regent/regent/policy/explain"
-	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/tests/kit/wait"
 )
 
@@ -20,10 +24,10 @@ type version struct {
 	jobs      map[string]string
 }
 
-// deployment adds a function to each version, through which the test looks at the cluster as an operator does.
+// deployment adds the function "watch" to each version. The test looks at the cluster as an operator does.
 type deployment struct {
 	*lab
-	node atomic.Pointer[manager.Node]
+	conn *nats.Conn
 }
 
 func (d *deployment) boot(v version, peers ...int) {
@@ -32,10 +36,7 @@ func (d *deployment) boot(v version, peers ...int) {
 		for name, times := range v.jobs {
 			_ = c.Cron(name, times, func(context.Context, regent.Start) error { return nil })
 		}
-		_ = c.Go("watch", func(ctx context.Context, s regent.Start) error {
-			d.node.Store(manager.NodeOf(s))
-			return idle(ctx, s)
-		})
+		_ = c.Go("watch", idle)
 		d.run(i, c)
 	}
 }
@@ -58,20 +59,42 @@ func (d *deployment) roll(v version, peers ...int) {
 func (d *deployment) awaitWell(want string) {
 	d.t.Helper()
 	wait.Seeing(d.t, want, func() (string, bool) {
-		node := d.node.Load()
-		if node == nil {
-			return "no node", false
+		doc, err := d.operator().Status(d.t.Context(), d.firstNode())
+		if err != nil {
+			return err.Error(), false
 		}
-		doc, err := node.Status(d.t.Context())
 		var apps []string
-		for _, s := range node.Unstable().View().Specs {
-			if a := doc.FindApp(s.App); a != nil && s.App != "watch" {
-				apps = append(apps, strings.TrimSpace(fmt.Sprintf("%s %s %s", s.App, a.State, s.Schedule.Cron)))
+		for _, a := range doc.Apps {
+			if a.Job != nil {
+				apps = append(apps, fmt.Sprintf("%s %s %s", a.Name, a.State, a.Job.Schedule.Cron))
+			} else if a.Name != "watch" {
+				apps = append(apps, fmt.Sprintf("%s %s", a.Name, a.State))
 			}
 		}
 		got := strings.Join(apps, ", ")
-		return fmt.Sprint(got, explain.Troubles(&doc), err), got == want && len(explain.Troubles(&doc)) == 0 && len(doc.Apps) == len(apps)+1
+		return fmt.Sprint(got, explain.Troubles(doc)), got == want && len(explain.Troubles(doc)) == 0
 	})
+}
+
+func (d *deployment) firstNode() node.Name {
+	peers, _ := program.ParsePeers(d.peers[0], d.peers) // the peers run with this list
+	return peers.Self.Node
+}
+
+// operator connects to the first peer, which must be up.
+func (d *deployment) operator() service.Client {
+	if d.conn == nil || !d.conn.IsConnected() {
+		cookie, _ := manager.NewCookie(d.cookie)
+		authority, _ := cred.Derive(cookie, "default")
+		login, _ := authority.Access(cred.Cluster).Options("test") // a mistake here ends in a refused login
+		wait.Seeing(d.t, "a connection", func() (seen string, ok bool) {
+			var err error
+			d.conn, err = nats.Connect("tls://"+d.peers[0], login...)
+			return fmt.Sprint(err), err == nil
+		})
+		d.t.Cleanup(d.conn.Close)
+	}
+	return service.Client{Conn: d.conn, Cluster: "default"}
 }
 
 func newDeployment(t *testing.T, v version) *deployment {
@@ -124,7 +147,7 @@ func TestADeploymentKeepsAnOperatorsStop(t *testing.T) {
 	d := newDeployment(t, v1)
 	d.awaitWell(runsV1)
 	for _, name := range []manager.App{"old", "report"} {
-		if err := d.node.Load().Unstable().Call(t.Context(), machine.Command{Verb: machine.VerbStop, App: name, Cluster: true, By: "test"}); err != nil {
+		if err := d.operator().Do(t.Context(), d.firstNode(), service.Request{Verb: service.VerbStop, App: name, Cluster: true}, nil); err != nil {
 			t.Fatal(err)
 		}
 	}

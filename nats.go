@@ -88,7 +88,7 @@ func (d dialer) Dial(network, _ string) (net.Conn, error) {
 	if r == nil {
 		return nil, manager.ErrNotRunning
 	}
-	_, address, connected := strings.Cut(r.node.Unstable().URL(), "://")
+	_, address, connected := strings.Cut(r.view.Load().URL, "://")
 	if !connected {
 		return nil, manager.ErrNotRunning
 	}

@@ -48,19 +48,43 @@ func (s *Store) CAS(ctx context.Context, w policy.Write) (policy.Revision, polic
 		return s.writeBothWays(ctx, other, key, value, w.Expect, cmp.Or(w.ID, uuid.NewString()))
 	case w.Record.App != nil && w.ID != "":
 		return s.writeBatched(ctx, key, value, w.Expect, w.ID)
+	case w.Record.Node != nil && w.Record.Node.State == policy.SessionExpired && w.ID != "":
+		return s.writeUrgently(ctx, key, value, w.Expect, w.ID)
 	default:
 		return s.write(ctx, s.records, key, value, &w.Expect, w.ID)
+	}
+}
+
+// result is what write returns.
+type result struct {
+	rev     policy.Revision
+	outcome policy.Outcome
+	err     error
+}
+
+// writeUrgently is for the write that a failover waits for. The lost machine may have led the store, and nobody answers a write
+// that went there. So it repeats the write until an answer comes. The earlier attempts go on, because the leader may only be slow.
+func (s *Store) writeUrgently(ctx context.Context, key string, value []byte, expect policy.Revision, id string) (policy.Revision, policy.Outcome, error) {
+	const repeatEvery = 250 * time.Millisecond
+	ctx, cancel := context.WithTimeout(ctx, writeMax)
+	defer cancel()
+	first := make(chan result, 1)
+	for {
+		go func() {
+			rev, outcome, err := s.write(ctx, s.records, key, value, &expect, id)
+			async.Offer(first, result{rev, outcome, err})
+		}()
+		select {
+		case r := <-first:
+			return r.rev, r.outcome, r.err
+		case <-time.After(repeatEvery):
+		}
 	}
 }
 
 // writeBothWays sends a write through the usual server and through another one, because either may be the server that
 // hangs. It repeats the write on each way until one of them shows the outcome. The store applies it at most once.
 func (s *Store) writeBothWays(ctx context.Context, other stream, key string, value []byte, expect policy.Revision, id string) (policy.Revision, policy.Outcome, error) {
-	type result struct {
-		rev     policy.Revision
-		outcome policy.Outcome
-		err     error
-	}
 	ctx, cancel := context.WithTimeout(ctx, writeMax)
 	defer cancel()
 	results := make(chan result, 2)

@@ -44,9 +44,13 @@ func (a *aborter) abort(app policy.App, reason error) {
 			Fenced:    errors.Is(reason, ErrFenced) || clock{}.Now() >= n.agent.Fence(),
 			OthersRun: a.othersMayRun(n.agent.Status()),
 		}).Due() {
-			os.Exit(1)
+			break
 		}
 	}
+	if n.opts.EndProgram == nil {
+		os.Exit(1)
+	}
+	n.opts.EndProgram(reason.Error())
 }
 
 // othersMayRun trusts a status only if it shows the shutdown. An older one may lack the apps that have just started.

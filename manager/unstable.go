@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 
 	"github.com/regent/regent/manager/internal/node/keys"
 	"github.com/regent/regent/policy/access"
@@ -46,6 +47,11 @@ func (n unstableNode) View() *machine.Status {
 		return n.agent.Status()
 	}
 	return &machine.Status{Node: n.Name()}
+}
+
+// Views yields the view now and after each change, until ctx ends.
+func (n unstableNode) Views(ctx context.Context) iter.Seq[*machine.Status] {
+	return n.agent.Statuses(ctx)
 }
 
 // Hangs reports whether the node has stopped working, like /healthz. A node that waits for others, or has

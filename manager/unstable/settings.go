@@ -13,6 +13,7 @@ import (
 	"github.com/regent/regent/manager/web"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/node"
 )
 
 // Settings are a part of manager.Options. Most of them are flags of "regent node".
@@ -29,6 +30,9 @@ type Settings struct {
 	// running cluster changes its cookie (the method ChangeCookies). nil: Options.Cookie and Also.
 	Cookies func() ([]cred.Cookie, error)
 	Hidden  bool // the node never runs distributed apps, and no other node waits for it (erl -hidden)
+
+	// Peers are the nodes that the program lists. When all of them run with this list, the voters follow it.
+	Peers []node.Name
 
 	// SecretFiles names the files with the node's cookies and keys. The node refuses to copy an app's data
 	// that contains one of them (the key copy_every).
@@ -61,6 +65,9 @@ type Settings struct {
 	// Abort ends the program. The node calls it when an app in Go does not return after it was killed.
 	// nil: the node reports the app and calls os.Exit(1). After a stop timeout, it first tries to stop its other apps.
 	Abort func(reason string)
+	// EndProgram is set if the apps in Go stand for functions in another process. Each of them is a run.StandIn. The node calls
+	// EndProgram in place of os.Exit, to kill that process.
+	EndProgram func(reason string)
 }
 
 // Check checks the cluster's name, the addresses and the warden's mode. The errors name the flags of "regent node".

@@ -136,10 +136,11 @@ func (c *Config) countApps(counts func(App) bool) (n int) {
 	return n
 }
 
-// A short lease leaves little time to kill commands: see policy.Lease.WithApps.
+// manyCommands is how many commands a short lease has time to kill: see policy.Lease.WithApps.
+const manyCommands = 50
+
 func (d *decoder) warnAboutManyCommands(c *Config) {
-	const many = 50
-	if c.Lease < 10*time.Second && c.Commands() > many {
+	if c.Lease < 10*time.Second && c.Commands() > manyCommands {
 		first := slices.IndexFunc(c.Apps, App.HasProcesses)
 		w := d.warnf(cmp.Or(c.at.lease, d.entryAt[entryID{"apps", string(c.Apps[first].Name)}]), "the lease may be too short to kill %d commands at once", c.Commands())
 		w.Hint = "set lease: 10s on all nodes, or lease: 20s with an external NATS"

@@ -78,7 +78,7 @@ func TestOnFailureKeepsTheHashesAndRestartsNothing(t *testing.T) {
 			t.Errorf("want %s in\n%s", c.means, c.config.YAML())
 		}
 		want := "{command: [\"y\"], timeout: 1s, on_failure: " + c.hashed + "}"
-		if own := c.config.OwnSettings()["apps.web.cleanup"]; own != want || !strings.Contains(c.config.Compared("regent@a", lease)["apps.web"], want) {
+		if own := c.config.OwnSettings()["apps.web.cleanup"]; own != want || !strings.Contains(new(Printer).Compared(c.config, "regent@a", lease)["apps.web"], want) {
 			t.Errorf("nodes compare %s, want %s", own, want)
 		}
 		for _, files := range []*Config{unset, block, goOn} {

@@ -86,7 +86,7 @@ apps:
 				t.Errorf("warnings: %v, want %v", short.Warnings, long.Warnings)
 			}
 			lease, _ := long.Timing(false)
-			if !maps.Equal(short.Compared("n@a", lease), long.Compared("n@a", lease)) {
+			if !maps.Equal(new(Printer).Compared(short, "n@a", lease), new(Printer).Compared(long, "n@a", lease)) {
 				t.Error("the nodes would report different settings")
 			}
 			node := Running{Config: long, Lease: lease, Specs: long.Specs, Check: func(App) error { return nil }}

@@ -11,8 +11,8 @@ import (
 	"github.com/regent/regent/policy/config/tree"
 )
 
-// defaultFreeze covers a switch that reboots, and its spanning tree.
-const defaultFreeze = time.Minute
+// DefaultFreeze covers a switch that reboots, and its spanning tree.
+const DefaultFreeze = time.Minute
 
 // freeze returns the field for that key. Its default is no time, because a time also lets the app stay frozen beside a successor.
 func freeze(a *App) field {
@@ -68,7 +68,7 @@ func (c *Config) Freeze(a App) policy.Freeze {
 		limit = max(limit, other.freeze)
 	}
 	if limit == 0 {
-		return policy.Freeze{Limit: defaultFreeze}
+		return policy.Freeze{Limit: DefaultFreeze}
 	}
 	return policy.Freeze{Limit: limit, Explicit: true}
 }

@@ -78,7 +78,7 @@ func (c *Config) keys() []key {
 		{"ports", inline(c.portKeys()), ""},
 		{"addresses", addresses(&c.Addresses), ""},
 		{"lease", durationByStore(&c.Lease, c.defaultLease(false), c.defaultLease(true)).at(&c.at.lease),
-			"The [wait before a failover](#which-lease-do-i-need). `auto` is 3 s, or 20 s with an external NATS, plus the time for cleanups."},
+			"The [wait before a failover](#which-lease-do-i-need). `auto` is 3 s plus the time for cleanups. An external NATS [may need 20 s](#a-shorter-lease)."},
 		{"kv_outage", durationByStore(&c.KVOutage, policy.EmbeddedKVOutage, policy.ExternalKVOutage).at(&c.at.kvOutage),
 			"Apps survive a store that is silent for this long. `auto` is 1.3 s, or 10 s with an external NATS."},
 		{"watchdog", text(&c.Watchdog, "a device such as /dev/watchdog"),

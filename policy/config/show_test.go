@@ -107,7 +107,7 @@ func difference(a, b *Config) string {
 	switch {
 	case len(changes) > 0:
 		return fmt.Sprintf("a reload changes %+v", changes)
-	case !maps.Equal(a.Compared("n@a", lease), b.Compared("n@a", lease)), !maps.Equal(a.OwnSettings(), b.OwnSettings()), len(Compare(a, b)) > 0:
+	case !maps.Equal(new(Printer).Compared(a, "n@a", lease), new(Printer).Compared(b, "n@a", lease)), !maps.Equal(a.OwnSettings(), b.OwnSettings()), len(Compare(a, b)) > 0:
 		return "the nodes would report different settings"
 	case !same(a, b):
 		return fmt.Sprintf("the apps are\n%+v and\n%+v", a.Apps, b.Apps)
@@ -255,7 +255,7 @@ func TestAutoUndoesAnEarlierFileAndADefault(t *testing.T) {
 func TestATimeForFreezeIsNotTheDefault(t *testing.T) {
 	for value, explicit := range map[string]bool{"auto": false, "60s": true} {
 		c := yamlConfig(t, showHead+"apps: {web: {nodes: all, command: [x], freeze: "+value+"}}")
-		if f := c.Freeze(c.Apps[0]); f.Limit != defaultFreeze || f.Explicit != explicit || strings.Contains(c.YAML(), "freeze: auto") == explicit {
+		if f := c.Freeze(c.Apps[0]); f.Limit != DefaultFreeze || f.Explicit != explicit || strings.Contains(c.YAML(), "freeze: auto") == explicit {
 			t.Errorf("freeze: %s gives %+v in\n%s", value, f, c.YAML())
 		}
 	}

@@ -39,7 +39,9 @@ func excludedStandbys(d *status.Document) (lines []string) {
 func singletonLease(d *status.Document) []string {
 	var short time.Duration
 	for _, n := range d.Nodes {
-		short = cmp.Or(short, time.Duration(n.ShortLeaseMS)*time.Millisecond)
+		if !n.ShortIsDefault {
+			short = cmp.Or(short, time.Duration(n.ShortLeaseMS)*time.Millisecond)
+		}
 	}
 	runs := func(a status.App) bool { return a.Singleton && a.State == status.AppRunning }
 	if short <= 0 || !slices.ContainsFunc(slices.Concat(d.Singletons, d.Apps), runs) {

@@ -34,6 +34,7 @@ func clusterTroubles(d *status.Document) trouble.List {
 	f := finder{Document: d}
 	f.quorum()
 	f.replicas()
+	f.fragileQuorum()
 	f.machines()
 	f.remarks(func(r status.Remark) bool { return d.FindApp(r.App) == nil })
 	f.waits()

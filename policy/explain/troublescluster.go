@@ -172,20 +172,24 @@ func (f *finder) files() {
 
 func (f *finder) leases() {
 	for _, n := range f.Nodes {
-		if n.LeaseReason == "" {
+		if n.LeaseReason == "" || n.ShortIsDefault {
 			continue
 		}
-		alike := f.NodesWhere(func(o status.Node) bool {
-			return o.LeaseReason == n.LeaseReason && o.LeaseMS == n.LeaseMS && o.ShortLeaseMS == n.ShortLeaseMS
-		})
-		short := time.Duration(n.ShortLeaseMS) * time.Millisecond
 		f.add(trouble.Trouble{
-			Kind: trouble.LongLease, Node: n.Name,
-			Text:   fmt.Sprintf("the lease of %s is %v, not %v: %s", status.Join(alike, ", "), leaseOf(f.Document, n.Name), short, n.LeaseReason),
+			Kind: trouble.LongLease, Node: n.Name, Text: WhyLongLease(f.Document, n),
 			Advice: "Remove the cause, or plan for the longer failover",
 			Steps:  `remove the cause, or plan for the longer failover. See "Which lease do I need?" in the manual`,
 		})
 	}
+}
+
+// WhyLongLease explains the LeaseReason of a node. All nodes that have the same one get the same sentence.
+func WhyLongLease(d *status.Document, n status.Node) string {
+	alike := d.NodesWhere(func(o status.Node) bool {
+		return o.LeaseReason == n.LeaseReason && o.LeaseMS == n.LeaseMS && o.ShortLeaseMS == n.ShortLeaseMS
+	})
+	short := time.Duration(n.ShortLeaseMS) * time.Millisecond
+	return fmt.Sprintf("the lease of %s is %v, not %v: %s", status.Join(alike, ", "), leaseOf(d, n.Name), short, n.LeaseReason)
 }
 
 func (f *finder) versions() {

@@ -3,6 +3,7 @@ package explain
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -43,6 +44,48 @@ func (f *finder) replicas() {
 			Advice: fmt.Sprintf("With a login of the nodes' account, run: nats kv edit regent_%[1]s --replicas 3 && nats stream edit regent_%[1]s_events --replicas 3 --force", f.Cluster),
 		})
 	}
+}
+
+// fragileQuorum finds a cluster whose standbys could not help after the loss of one certain machine.
+func (f *finder) fragileQuorum() {
+	q := f.Quorum
+	i := slices.IndexFunc(f.Apps, spansMachines)
+	if i < 0 || !q.OK {
+		return
+	}
+	t := trouble.Trouble{Kind: trouble.FragileQuorum}
+	if q.Mode == status.External {
+		if q.Servers == 0 || q.Servers >= replica.Wanted || q.Room >= replica.Wanted { // FewReplicas says that
+			return
+		}
+		t.Text = fmt.Sprintf("%s has standbys, but the records are on only %s: if NATS server %s is lost, all apps stop", f.Apps[i].Name, status.Counted(q.Servers, "server"), q.Leader)
+		t.Advice = "Run a cluster of three NATS servers on three machines"
+		f.add(t)
+		return
+	}
+	votersOn := map[string]int{}
+	for _, v := range q.Voters {
+		votersOn[machineOf(v)]++
+		if left := len(q.Voters) - votersOn[machineOf(v)]; left < q.Needed() {
+			t.Text = fmt.Sprintf("%s has standbys, but if machine %s is lost, too few voters are left, and all apps stop", f.Apps[i].Name, v.Host())
+			t.Advice = "Have three voters on three machines. See: regent voters --help"
+			f.add(t)
+			return
+		}
+	}
+}
+
+func spansMachines(a status.App) bool {
+	elsewhere := func(c status.Candidate) bool { return machineOf(c.Node) != machineOf(a.Candidates[0].Node) }
+	return !a.Local() && slices.ContainsFunc(a.Candidates, elsewhere)
+}
+
+func machineOf(n node.Name) string {
+	host := strings.ToLower(n.Host())
+	if slices.Contains([]string{"127.0.0.1", "127_0_0_1", "[::1]", "__1"}, host) { // a program's short names have _ in place of . and :
+		return "localhost"
+	}
+	return host
 }
 
 func (f *finder) logins() {

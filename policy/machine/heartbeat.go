@@ -72,6 +72,7 @@ type Heartbeat struct {
 	Rest    lease.Consent   `json:"rest,omitempty"`     // "yes" lets other nodes replace renewals by pulses
 	Short   policy.Duration `json:"short,omitempty"`    // the short lease in the node's files
 	WhyLong string          `json:"why_long,omitempty"` // why that lease does not hold; only for display
+	Unasked bool            `json:"unasked,omitempty"`  // that lease is only the default; only for display
 
 	// Only nodes of 0.6.0 read these: see previous.go.
 	Together   bool `json:"together,omitempty"`
@@ -281,6 +282,7 @@ func (m *Machine) details() Heartbeat {
 	b.flagFeatures()
 	if l := m.cfg.Lease; l.Short > 0 && !m.cfg.Hidden {
 		b.Short, b.WhyLong = policy.Duration(l.Short-l.Reset), m.lease.WhyLong(m.surveyPanel())
+		b.Unasked = l.ShortIsDefault
 	}
 	if m.spec.files != m.spec.current.Digest {
 		b.Files = m.spec.files

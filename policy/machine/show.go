@@ -128,6 +128,7 @@ func (m *display) selfStatus() status.Node {
 // showLease takes the time from the record, by which the other nodes go. The heartbeat only explains it.
 func (m *display) showLease(s *status.Node, rec *policy.SessionRecord, b *Heartbeat) {
 	s.LeaseMS, s.ShortLeaseMS, s.LeaseReason = rec.Lease().Milliseconds(), time.Duration(b.Short).Milliseconds(), b.WhyLong
+	s.ShortIsDefault = b.Unasked
 	if rec.Pair == 0 {
 		return
 	}

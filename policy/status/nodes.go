@@ -37,8 +37,9 @@ type Node struct {
 	LeaseMS int64          `json:"lease_ms,omitempty"` // the lease that holds now; 0: unknown
 	BadDisk bool           `json:"bad_disk,omitempty"` // it can't write to its data directory
 
-	ShortLeaseMS int64  `json:"short_lease_ms,omitempty"` // the lease in the node's files, if that needs two witnesses
-	LeaseReason  string `json:"lease_reason,omitempty"`   // why the short lease does not hold now
+	ShortLeaseMS   int64  `json:"short_lease_ms,omitempty"`   // the lease in the node's files, if that needs two witnesses
+	LeaseReason    string `json:"lease_reason,omitempty"`     // why the short lease does not hold now
+	ShortIsDefault bool   `json:"short_is_default,omitempty"` // no file asks for the short lease
 
 	WardenFails bool    `json:"warden_fails,omitempty"` // it starts wardens, but none keeps running
 	Remarks     Remarks `json:"remarks,omitempty"`

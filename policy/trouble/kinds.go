@@ -9,6 +9,7 @@ type Kind string
 const (
 	NoQuorum      Kind = "no_quorum"
 	VotersDown    Kind = "voters_down"
+	FragileQuorum Kind = "fragile_quorum"
 	NodeDown      Kind = "node_down"
 	NodeStarting  Kind = "node_starting"
 	GivenUp       Kind = "given_up"
@@ -156,6 +157,7 @@ const appsOfNode = "apps of {node}"
 var Table = []Row{
 	{Kind: NoQuorum, Level: Degraded, Fails: true, Topic: "quorum", Alert: "RegentNoQuorum", Meaning: "too few voters are up, or the store does not answer"},
 	{Kind: VotersDown, Level: Degraded, Topic: "nodes", Alert: "RegentNodeDown", Meaning: "the quorum holds, but not all voters are up"},
+	{Kind: FragileQuorum, Level: Degraded, Topic: "failover", Meaning: "an app has standbys, but the loss of one machine would end the quorum"},
 	{Kind: NodeDown, Level: Degraded, Topic: "nodes", Alert: "RegentNodeDown", Meaning: "a voter, or a node of an app, is down or silent"},
 	{Kind: NodeStarting, Level: Degraded, Topic: "nodes", Meaning: "a node has booted, and waits for other nodes"},
 	{Kind: GivenUp, Level: Degraded, Topic: "nodes", Meaning: "a node is down, and a recovery has given it up"},

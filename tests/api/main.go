@@ -37,7 +37,8 @@ func root(c *regent.Cluster, s regent.Start) {
 	is[func(context.Context) error](c.Run)
 	is[func(string) string](c.Owner)
 	is[func(context.Context) (*nats.Conn, error)](c.NATS)
-	is[manager.Start](s)
+	is[uint64](s.Epoch)
+	is[time.Time](s.Due)
 }
 
 func tests(c *managertest.Cluster) {

@@ -133,6 +133,9 @@ func newCluster(t testing.TB, p plan) *cluster {
 	if p.external > 0 {
 		c.lease = policy.NewLease(policy.ExternalTTL, policy.ExternalKVOutage)
 	}
+	if p.external >= 3 && p.short == 0 && p.lease == nil {
+		c.short = policy.EmbeddedTTL // the default there too
+	}
 	if p.external > 0 || p.volumes != nil {
 		c.grace = graceMax
 	}

@@ -22,16 +22,16 @@ var lostTable = table{"short leases", []string{"cluster", newStart, "if the mach
 // The limits of a failover. The last two are for an external NATS.
 const (
 	votersMedianMax  = 1200 * time.Millisecond
-	afterLeaseMax    = 1500 * time.Millisecond
-	afterElectionMax = 3 * time.Second // applies if the election of the stock servers takes long
+	afterLeaseMax    = time.Second
+	afterElectionMax = time.Second // applies if the election of the stock servers takes long
 )
 
 func TestLeaseLostMachine(t *testing.T) {
 	needLeases(t)
-	voters, external := setup{lease: time.Second}, setup{lease: 5 * time.Second, external: true}
+	voters, external := setup{lease: time.Second}, setup{lease: policy.EmbeddedTTL, external: true}
 	setups := []setup{voters, {lease: policy.EmbeddedTTL}, external, {lease: policy.ExternalTTL, external: true}}
 	trials := map[setup]int{voters: 30, external: 20}
-	lostTable.publish(t, sideBySide(t, setups, nil, func(r *run, s setup) []string {
+	rows := sideBySide(t, setups, nil, func(r *run, s setup) []string {
 		starts, killed := map[bool][]time.Duration{}, 0
 		for trial := range max(cmp.Or(*times, trials[s], 4), 2) {
 			led := trial%2 == 1
@@ -49,7 +49,9 @@ func TestLeaseLostMachine(t *testing.T) {
 			r.fail("slow", "the median of %v is above %v", all, votersMedianMax)
 		}
 		return []string{spread(starts[false]), spread(starts[true]), fmt.Sprint(killed)}
-	}), len(setups))
+	})
+	t.Run("program", func(t *testing.T) { rows = append(rows, newProgramLab(t).lostRow()) })
+	lostTable.publish(t, rows, len(setups)+1)
 }
 
 // loss is what the loss of one machine has caused.

@@ -26,7 +26,7 @@ type ladder struct {
 // TestLeasePauses finds the longest pause of the network, and of a machine, that kills no app with "freeze: 0s". Other apps don't notice it.
 func TestLeasePauses(t *testing.T) {
 	needLeases(t)
-	setups := []setup{{lease: time.Second}, {lease: policy.EmbeddedTTL}, {lease: 5 * time.Second, external: true}, {lease: policy.ExternalTTL, external: true}}
+	setups := []setup{{lease: time.Second}, {lease: policy.EmbeddedTTL}, {lease: policy.EmbeddedTTL, external: true}, {lease: policy.ExternalTTL, external: true}}
 	for i := range setups {
 		setups[i].unfrozen = true
 	}
@@ -83,8 +83,8 @@ const thawMax = 3 * time.Second
 func TestLeaseFreezes(t *testing.T) {
 	needLeases(t)
 	voters := []setup{{lease: time.Second}, {lease: policy.EmbeddedTTL}}
-	external := []setup{{lease: policy.ExternalTTL, external: true, single: true}, {lease: policy.ExternalTTL, external: true},
-		{lease: policy.ExternalTTL, external: true, pinging: true}}
+	external := []setup{{lease: policy.ExternalTTL, external: true, single: true}, {lease: policy.EmbeddedTTL, external: true},
+		{lease: policy.EmbeddedTTL, external: true, pinging: true}}
 	// All five at once would overload two cores.
 	rows := slices.Concat(sideBySide(t, voters, nil, (*run).sufferPauses), sideBySide(t, external, nil, (*run).sufferPauses))
 	freezeTable.publish(t, rows, len(voters)+len(external))

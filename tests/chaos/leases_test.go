@@ -55,6 +55,9 @@ func (s setup) name() string {
 	if s.pinging {
 		return "pinging-" + s.lease.String()
 	}
+	if s.external {
+		return "stock-" + s.lease.String()
+	}
 	return "new-" + s.lease.String()
 }
 
@@ -73,7 +76,7 @@ func (s setup) String() string {
 	return text
 }
 
-// short returns the lease, or 0 if it is a default.
+// short returns the lease, or 0 if it is a default or a long lease.
 func (s setup) short() time.Duration {
 	if s.lease == policy.EmbeddedTTL || s.lease == policy.ExternalTTL {
 		return 0
@@ -96,6 +99,9 @@ func (s setup) plan(t *testing.T) plan {
 	if s.external {
 		if p.external = 3; s.single {
 			p.external = 1
+		}
+		if s.lease == policy.ExternalTTL {
+			p.lease = map[int]string{1: "20s", 2: "20s", 3: "20s"}
 		}
 		rig.NATSServer(t)
 	}

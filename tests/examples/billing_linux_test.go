@@ -2,7 +2,6 @@ package examples
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"net/http"
 	"net/http/cookiejar"
@@ -12,28 +11,16 @@ import (
 	"testing"
 
 	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/port"
 	"github.com/regent/regent/tests/kit/wait"
 )
-
-// freePeer returns an address whose two ports are free. They lie below those that the system hands out.
-func freePeer(from int) string {
-	isFree := func(port int) bool {
-		l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))
-		return err == nil && l.Close() == nil
-	}
-	port := from + rand.IntN(100)
-	for !isFree(port) || !isFree(port+2000) {
-		port++
-	}
-	return fmt.Sprint("127.0.0.1:", port)
-}
 
 // TestBilling runs the program at the top of docs/embed.md three times, and the commands that the page shows.
 func TestBilling(t *testing.T) {
 	t.Parallel()
 	h := rig.NewHost(t)
 	page := h.Read(rig.Path("docs/embed.md"))
-	peers := []string{freePeer(16000), freePeer(16200), freePeer(16400)}
+	peers := []string{port.Peer(t), port.Peer(t), port.Peer(t)}
 	var programs []*rig.Process
 	for i, self := range peers {
 		cmd := h.Command(rig.Build(t, "./tests/examples/billing"))
@@ -45,10 +32,10 @@ func TestBilling(t *testing.T) {
 		return strings.Fields(strings.NewReplacer("127.0.0.1:5001", peers[0], "127.0.0.1:5002", peers[1], "127.0.0.1:5003", peers[2]).Replace(line))
 	}
 	awaitOwner := func(i int) {
-		_, port, _ := net.SplitHostPort(peers[i])
+		_, number, _ := net.SplitHostPort(peers[i])
 		wait.Seeing(t, "billing on "+peers[i], func() (string, bool) {
 			r := h.Run(shown("status")...)
-			return r.Out + r.ErrOut, regexp.MustCompile(`billing +running +regent-` + port).MatchString(r.Out)
+			return r.Out + r.ErrOut, regexp.MustCompile(`billing +running +regent-` + number).MatchString(r.Out)
 		})
 		programs[i].Says("billing in epoch")
 	}

@@ -1,12 +1,16 @@
 package firstprocess
 
 import (
+	"bytes"
 	"errors"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"runtime/debug"
 	"slices"
+	"strconv"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -19,8 +23,8 @@ func init() {
 
 // becomeParent returns only if it can't start the child.
 func becomeParent() error {
-	if isLibrary() {
-		return errors.New("its Go code is a library of another program")
+	if err := CheckRepeatable(); err != nil {
+		return err
 	}
 	program, err := os.Executable()
 	if err != nil {
@@ -41,8 +45,42 @@ func becomeParent() error {
 			_ = unix.Kill(child, s.(syscall.Signal)) // fails only if the child has ended
 		}
 	}()
-	os.Exit(reapUntilEndOf(child))
+	code := reapUntilEndOf(child)
+	awaitNodes()
+	os.Exit(code)
 	return nil
+}
+
+// CheckRepeatable returns an error if another start of this program could run its main before this package's init.
+func CheckRepeatable() error {
+	if isInPlugin || isLibrary() {
+		return errors.New("its Go code is a library of another program")
+	}
+	return nil
+}
+
+// The init functions of a plugin run inside plugin.Open.
+var isInPlugin = bytes.Contains(debug.Stack(), []byte("\nplugin.open("))
+
+// OrphanMax is how long the node of a Go program may live after that program, to tell the other nodes of its end.
+const OrphanMax = 3 * time.Second
+
+// awaitNodes gives such nodes that time, because the kernel kills them with process 1.
+func awaitNodes() {
+	giveUp := time.Now().Add(OrphanMax)
+	names, _ := filepath.Glob("/proc/[0-9]*/comm")
+	for _, file := range names {
+		if name, _ := os.ReadFile(file); string(name) != "Regent-peer\n" {
+			continue
+		}
+		pid, _ := strconv.Atoi(filepath.Base(filepath.Dir(file)))
+		for time.Now().Before(giveUp) {
+			if ended, err := unix.Wait4(pid, nil, unix.WNOHANG, nil); ended != 0 || err != nil {
+				break
+			}
+			time.Sleep(5 * time.Millisecond)
+		}
+	}
 }
 
 func isLibrary() bool {

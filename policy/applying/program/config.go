@@ -35,15 +35,41 @@ func (f Function) Check() error {
 // Timing has the fields Lease and Grace, with their defaults.
 type Timing struct{ Lease, Grace time.Duration }
 
+// Place says where the node of a peer runs.
+type Place int
+
+// The places.
 const (
-	defaultGrace = 2 * time.Second
-	defaultRest  = 18 * time.Second // of the lease, beside the grace
+	InChild   Place = iota // in a process of its own
+	InProgram              // among the goroutines of the program, which can delay each renewal
 )
 
+const (
+	defaultGrace = 2 * time.Second
+	leastGrace   = time.Second // the default shrinks to this for a short lease
+)
+
+// defaultRest is the default lease without the grace.
+func (p Place) defaultRest() time.Duration {
+	if p == InChild {
+		return 4 * time.Second
+	}
+	return 18 * time.Second
+}
+
+// SilenceMax is how long a program with a running function may stand still. Then its node ends it, so that another peer takes over.
+func (t Timing) SilenceMax() time.Duration { return max(15*time.Second, t.Lease) }
+
+// StopTimeout is how long a function may take to return after a planned stop.
+func (t Timing) StopTimeout() time.Duration { return max(config.DefaultStopTimeout, t.Grace) }
+
 // NewTiming sets the defaults, and checks that the lease has room for the grace.
-func NewTiming(lease, grace time.Duration) (Timing, error) {
+func NewTiming(lease, grace time.Duration, place Place) (Timing, error) {
+	if grace == 0 && lease > 0 {
+		grace = min(max(lease-policy.EmbeddedTTL, leastGrace), defaultGrace)
+	}
 	t := Timing{Grace: cmp.Or(grace, defaultGrace)}
-	t.Lease = cmp.Or(lease, t.Grace+defaultRest)
+	t.Lease = cmp.Or(lease, t.Grace+place.defaultRest())
 	switch shortest := t.Grace + policy.EmbeddedTTL; {
 	case t.Grace < time.Millisecond:
 		return t, fmt.Errorf("a Grace of %v is too short. Give it a unit, as in 2*time.Second", t.Grace)
@@ -67,7 +93,7 @@ func Config(peers Peers, timing Timing, functions []Function) []byte {
 		}
 	}
 	for _, f := range functions {
-		keys := fmt.Sprintf("nodes: %s, stop: {timeout: %dms}", list(peers.nodes()), max(config.DefaultStopTimeout, timing.Grace).Milliseconds())
+		keys := fmt.Sprintf("nodes: %s, stop: {timeout: %dms}", list(peers.Nodes()), timing.StopTimeout().Milliseconds())
 		if f.IsJob {
 			keys += fmt.Sprintf(", schedule: {cron: %q, zone: UTC}", f.Cron)
 		}

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/voters"
 )
 
 // Peer is one copy of the program.
@@ -92,18 +93,14 @@ func (p Peers) EntryOf(n node.Name) string {
 	return n.Host()
 }
 
-// voters returns 1, 3 or 5 nodes. They don't depend on the order of the peers.
+// voters returns the 1, 3 or 5 nodes that found the cluster. They don't depend on the order of the peers.
 func (p Peers) voters() []node.Name {
-	names := slices.Sorted(slices.Values(p.nodes()))
-	for _, count := range []int{5, 3} {
-		if len(names) >= count {
-			return names[:count]
-		}
-	}
-	return names
+	names := slices.Sorted(slices.Values(p.Nodes()))
+	return names[:voters.CountFor(len(names))]
 }
 
-func (p Peers) nodes() (names []node.Name) {
+// Nodes returns the nodes of all peers, the best first.
+func (p Peers) Nodes() (names []node.Name) {
 	for _, peer := range p.All {
 		names = append(names, peer.Node)
 	}

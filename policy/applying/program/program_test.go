@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
 )
 
@@ -76,5 +77,29 @@ func TestAddressesKeepTheirCaseAndLoseTheirSpaces(t *testing.T) {
 	got, err := ParseAddresses([]string{"Web1", " b:5000 ", "FD00::1"})
 	if want := "[{Web1 4222} {b 5000} {[FD00::1] 4222}]"; err != nil || fmt.Sprint(got) != want {
 		t.Errorf("got %v, %v; want %s", got, err, want)
+	}
+}
+
+func TestTheDefaultsOfLeaseAndGrace(t *testing.T) {
+	const s = time.Second
+	for _, c := range []struct {
+		given, want Timing
+		place       Place
+	}{
+		{Timing{}, Timing{6 * s, 2 * s}, InChild},
+		{Timing{}, Timing{20 * s, 2 * s}, InProgram},
+		{Timing{Lease: 4 * s}, Timing{4 * s, s}, InChild},
+		{Timing{Lease: 5 * s}, Timing{5 * s, 2 * s}, InChild},
+		{Timing{Grace: 7 * s}, Timing{11 * s, 7 * s}, InChild},
+	} {
+		got, err := NewTiming(c.given.Lease, c.given.Grace, c.place)
+		if got != c.want || err != nil {
+			t.Errorf("%+v: got %+v, %v", c, got, err)
+		}
+		l, err := policy.NewLease(got.Lease, policy.EmbeddedKVOutage).WithGrace(got.Grace, 1)
+		l = l.WithWait(got.Grace)
+		if err != nil || l.Wait < got.Grace || l.StillWithin() < l.Wait+150*time.Millisecond || l.StillWithin() > l.Kill-50*time.Millisecond {
+			t.Errorf("%+v: the lease is %+v, %v", c, l, err)
+		}
 	}
 }

@@ -60,6 +60,27 @@ func Consecutive(t testing.TB, n int) int {
 	return 0
 }
 
+// Peer returns a loopback address for a peer of the root package. Such a peer also listens on its port plus 2000.
+func Peer(t testing.TB) string {
+	t.Helper()
+	for {
+		p := Free(t, 1)[0]
+		if p+2000 < highest && reserve(p+2000) {
+			return net.JoinHostPort("127.0.0.1", strconv.Itoa(p))
+		}
+	}
+}
+
+func reserve(p int) bool {
+	given.Lock()
+	defer given.Unlock()
+	if ours, err := hold(p); given.ports[p] || err != nil || !ours || !free(p) {
+		return false
+	}
+	given.ports[p] = true
+	return true
+}
+
 // Addrs returns n different loopback addresses on which nobody listens.
 func Addrs(t testing.TB, n int) []string {
 	t.Helper()

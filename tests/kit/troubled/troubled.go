@@ -106,6 +106,7 @@ func copied(r appdata.CopyReport) func(cluster) {
 var examples = map[trouble.Kind]func(cluster){
 	trouble.NoQuorum:      cluster.loseQuorum,
 	trouble.VotersDown:    func(c cluster) { c.Quorum.Up = c.Quorum.Up[:2] },
+	trouble.FragileQuorum: func(c cluster) { c.Apps[0].Candidates[1].Node = "n2@elsewhere" },
 	trouble.NodeDown:      func(c cluster) { c.n2.State = status.NodeDown },
 	trouble.NodeStarting:  func(c cluster) { c.n2.State = status.NodeSyncing },
 	trouble.GivenUp:       func(c cluster) { c.n2.State, c.Quorum.GivenUp = status.NodeDown, []node.Name{"n2@h"} },

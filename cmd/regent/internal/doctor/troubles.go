@@ -29,6 +29,14 @@ func Cluster(d *status.Document) []Check {
 	if short := d.NodesWhere(func(n status.Node) bool { return n.ShortLeaseMS > 0 && n.LeaseReason == "" }); len(short) > 0 {
 		checks = append(checks, ok("lease", "%v holds for %s", time.Duration(d.FindNode(short[0]).LeaseMS)*time.Millisecond, names(short)))
 	}
+	for _, n := range d.Nodes {
+		if n.LeaseReason == "" || !n.ShortIsDefault { // a lease that a file asks for is among the troubles
+			continue
+		}
+		if long := ok("lease", "%s", explain.WhyLongLease(d, n)); !slices.Contains(checks, long) {
+			checks = append(checks, long)
+		}
+	}
 	for _, line := range explain.Asides(d) {
 		checks = append(checks, ok("cluster", "%s", line))
 	}

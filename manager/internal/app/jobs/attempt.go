@@ -32,7 +32,11 @@ func (j *instance) launch(step job.Start) {
 	if step.Try == 1 {
 		j.Mark(s, policy.StreamBegin, step.Run.Name()+" begins")
 	}
-	a := &attempt{Instance: j.body.Start(s), steered: make(chan struct{}, 1)}
+	a := j.frost.startUnlessFrozen(j.body, s)
+	if a == nil {
+		j.finish(j.timer.Ended(policy.TimeOf(time.Now()), job.Result{Outcome: job.Interrupted, Reason: ranOut}))
+		return
+	}
 	j.current = a
 	j.last.Store(a)
 	if cause := j.self.Killed(); cause != nil { // the kill may have found the previous run

@@ -37,6 +37,7 @@ type instance struct {
 	steered  chan struct{}
 	commands chan command
 	ended    chan struct{}
+	frost    frost
 
 	// Only the goroutine uses the rest.
 	self    *run.Instance
@@ -74,8 +75,10 @@ func (j *instance) live(self *run.Instance) (run.Result, error) {
 		async.Sleep(ctx, saveMax)
 		cancel()
 	})
+	forbidFreeze := self.AllowFreeze(&j.frost)
+	defer forbidFreeze()
 	err := j.problem()
-	for err == nil && ctx.Err() == nil {
+	for err == nil && self.AwaitThaw(ctx) {
 		err = j.step(ctx)
 	}
 	if j.quit(); j.current != nil && async.Receive(untilKill, j.current.Done()) {

@@ -39,7 +39,9 @@ type Go struct {
 	Cleanup Cleanup
 	// Grace is how long a killed app may take to return. 0 means KillGrace.
 	Grace time.Duration
-	// Abort must end this process at once and not return. It is called when a killed app has not
+	// Wait is the argument of StandIn.Freezer.
+	Wait time.Duration
+	// Abort must end the app's process at once. It is called when a killed app has not
 	// returned in time. The reason wraps the cause of the kill. nil means os.Exit(1).
 	Abort func(reason error)
 	// Handovers carries the state between the instances of a distributed app. It may be nil.
@@ -164,6 +166,9 @@ func (a *goApp) makeAndStart(g Go) error {
 		a.start.Owner, a.start.Processes, a.endProcesses = g.Owner, processes, func() { cancel(); wait(a.untilKill) }
 	}
 	a.app = g.New()
+	if s, ok := a.app.(StandIn); ok {
+		a.instance.AllowFreeze(s.Freezer(g.Wait))
+	}
 	if _, ok := a.app.(stopsWithState); ok {
 		return errStopsWithState
 	}
@@ -256,17 +261,21 @@ func (a *goApp) awaitEnd() (_ Result, state []byte) {
 	return exit, state
 }
 
-// call runs a callback in a new goroutine, and turns a panic or a Goexit into an error. The channel
-// gets one result and is then closed.
 func (a *goApp) call(name string, callback func() error) <-chan error {
+	return Call(name, a.log, callback)
+}
+
+// Call runs a callback in a new goroutine, and turns a panic or a Goexit into an error. The channel
+// gets one result and is then closed. The log may be nil.
+func Call(name string, log *slog.Logger, callback func() error) <-chan error {
 	result := make(chan error, 1)
 	go func() {
 		err := errors.New("callback ended its goroutine (runtime.Goexit)")
 		defer func() {
 			if r := recover(); r != nil {
 				err = fmt.Errorf("%s: panic: %v%s", name, r, placeOfPanic())
-				if a.log != nil { // a stack would fill each line of the status that quotes the error
-					a.log.Error("panic in the app", "in", name, "panic", fmt.Sprint(r), "stack", string(debug.Stack()))
+				if log != nil { // a stack would fill each line of the status that quotes the error
+					log.Error("panic in the app", "in", name, "panic", fmt.Sprint(r), "stack", string(debug.Stack()))
 				}
 			}
 			result <- err

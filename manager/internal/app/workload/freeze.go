@@ -4,14 +4,18 @@ import (
 	"fmt"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/config"
 )
 
 // Freeze says what the node does with the app when its lease runs out.
 func (w Workload) Freeze() policy.Freeze {
-	if _, ok := w.body.(inGo); ok {
-		return policy.Freeze{Bar: "it is written in Go"}
+	switch _, isInGo := w.body.(inGo); {
+	case !isInGo:
+		return w.def.Config.Freeze(w.def.App)
+	case w.def.IsStandIn: // also a job, whose kill would end the whole program
+		return policy.Freeze{Limit: config.DefaultFreeze}
 	}
-	return w.def.Config.Freeze(w.def.App)
+	return policy.Freeze{Bar: "it is written in Go"}
 }
 
 // freezeProblems refuses the key "freeze" for a reason that the files don't show, such as the type of a unit.

@@ -99,8 +99,17 @@ func (l *AppLogins) create(ctx context.Context, s run.Start, via route, deliver 
 
 // ForGo gives an app in Go its login.
 func (l *AppLogins) ForGo(ctx context.Context, s *run.Start) error {
+	l.give(ctx, s, l.local())
+	return nil
+}
+
+// ForFunction gives the login of a run.StandIn to its function. That runs in another process, which knows only the URL.
+func (l *AppLogins) ForFunction(ctx context.Context, s *run.Start, url string) {
+	l.give(ctx, s, route{url: url, mark: relay.Mark})
+}
+
+func (l *AppLogins) give(ctx context.Context, s *run.Start, via route) {
 	start, rights := *s, bus.Cluster(s.Cluster).AppRights(s.App)
-	via := l.local()
 	login := cred.LazyLogin(func() (*cred.Login, error) { // most apps never connect, and a login takes half a millisecond
 		login, _, err := l.create(ctx, start, via, func(*cred.Login) error { return nil }) // the app shares the login's memory
 		return login, err
@@ -109,7 +118,6 @@ func (l *AppLogins) ForGo(ctx context.Context, s *run.Start) error {
 		URL: via.url, Inbox: rights.Inbox, Store: rights.Store,
 		Token: login.Token, Sign: login.Sign, TLS: login.TLS,
 	}
-	return nil
 }
 
 // rewriteMax limits the wait for the files of a renewed login. All apps sync their files at the same time.

@@ -114,8 +114,8 @@ func (f Frost) endsAt() clock.Instant {
 	return at
 }
 
-// stillBy returns when an instance must stand still. The rest of Lease.Kill is for its kill.
-func (l *State) stillBy() clock.Instant { return l.goneBy.Add(l.terms.Kill * 3 / 4) }
+// stillBy returns when an instance must stand still.
+func (l *State) stillBy() clock.Instant { return l.goneBy.Add(l.terms.StillWithin()) }
 
 // KillsAt returns when a frozen instance must be killed, and why.
 func (l *State) KillsAt(now clock.Instant, f Frost) (clock.Instant, string) {

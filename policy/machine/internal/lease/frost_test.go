@@ -73,3 +73,18 @@ func TestLateRenewalOfASilentNodeDoesNotCostItsHeadStart(t *testing.T) {
 		t.Errorf("a node that fell silent after the pause has a head start until %v", ends)
 	}
 }
+
+// The short lease ends long before a renewal is overdue.
+func TestHeadStartAfterAShortLeaseOnAnExternalNATS(t *testing.T) {
+	l, began := State{terms: terms}, at(0).At
+	l.Begin(began, "s", 1)
+	l.Renewed(began, Renewal{Sent: at(0), Rev: 1})
+	l.Lapse(began.Add(3*time.Second), "a pause")
+	l.NoteContact(began.Add(3*time.Second), Contact{Size: 3, Heard: 1})
+	back := began.Add(6 * time.Second)
+	l.NoteContact(back, Contact{Size: 3, Heard: 2})
+	owner := Peer{Renewed: began, Heard: began, Limit: time.Minute}
+	if ends := l.HeadStartEnds(&policy.SessionRecord{}, owner); ends <= back {
+		t.Errorf("the owner has no head start: %v", ends)
+	}
+}

@@ -39,8 +39,9 @@ type Contact struct {
 // NoteContact is called before each decision about the leases of other nodes. On an external NATS, most of the panel may
 // be down for good. So silence counts there only together with a silent store.
 func (l *State) NoteContact(now clock.Instant, c Contact) {
-	alone := 2*c.Heard <= c.Size && (c.AreVoters || l.session.stalledAt != 0)
 	h, noLease := &l.headStart, l.Lapsed() || l.lost && !l.Valid(now)
+	storeIsSilent := l.session.stalledAt != 0 || noLease // a short lease ends before a renewal is overdue
+	alone := 2*c.Heard <= c.Size && (c.AreVoters || storeIsSilent)
 	if noLease && !c.AreVoters { // stock servers find each other one by one, as TCP repeats their packets
 		h.regroups = true
 	}

@@ -46,7 +46,12 @@ func (s *short) from(now, acked Moment) Moment {
 }
 
 // shortInterval is the time between two pulses under a short lease.
-func shortInterval(t policy.Lease) time.Duration { return min(t.ShortFence()/6, t.Heartbeat) }
+func shortInterval(t policy.Lease) time.Duration {
+	if t.FarPulses {
+		return t.ShortFence() / 5
+	}
+	return min(t.ShortFence()/6, t.Heartbeat)
+}
 
 // obstacle is a lasting reason why a short lease can't act, or would kill healthy apps.
 type obstacle string

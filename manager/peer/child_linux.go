@@ -1,0 +1,100 @@
+package peer
+
+// This file is the main function of the child. It runs before the program's own main, and never lets that begin.
+
+import (
+	"context"
+	"encoding/gob"
+	"encoding/json"
+	"log/slog"
+	"os"
+	"os/signal"
+	"runtime/debug"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/host/firstprocess"
+	"github.com/regent/regent/manager"
+	"github.com/regent/regent/manager/local/samehost"
+	"github.com/regent/regent/policy/applying/program"
+	"github.com/regent/regent/policy/audit"
+)
+
+func init() {
+	if parent, ok := samehost.StartedAs(childName); ok {
+		runChild(parent)
+		os.Exit(0)
+	}
+}
+
+func runChild(parent int) {
+	// systemd and pkill signal all processes of a program. The program decides what a signal means.
+	signal.Ignore(syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGPIPE, syscall.SIGTSTP)
+	for fd := samehost.SocketFD; fd <= stderrFD; fd++ {
+		unix.CloseOnExec(fd)
+	}
+	_ = unix.SetNonblock(samehost.SocketFD, true) // so Go opens its poller now, which the thread of the leash must have too
+	socket := os.NewFile(samehost.SocketFD, "program")
+	keepLeash()
+	f := newFunctions(parent, newOutbox(socket), os.NewFile(stderrFD, "stderr"))
+	_ = debug.SetCrashOutput(f.stderr, debug.CrashOptions{}) // a program may have closed its stderr
+	f.out.send(toProgram{})
+
+	messages := json.NewDecoder(socket)
+	var first toNode
+	if messages.Decode(&first) != nil {
+		return
+	}
+	f.level.Set(first.Level)
+	manager.Protect()
+	ctx, stop := context.WithCancel(context.Background())
+	defer stop()
+	go f.listen(messages, stop)
+	err := runForProgram(ctx, *first.Settings, f)
+	<-f.out.send(toProgram{Ended: err.Error()})
+}
+
+// runForProgram always returns an error, which says why the node has ended.
+func runForProgram(ctx context.Context, s Settings, f *functions) error {
+	o, timing, err := s.options(program.InChild)
+	if err != nil {
+		return err
+	}
+	o.Logger = slog.New(logSender{to: gob.NewEncoder(os.NewFile(logFD, "log")), level: &f.level})
+	o.EndProgram = f.kill
+	go f.killIfSilent(timing.SilenceMax())
+
+	// After a crash, a supervisor may restart the program while its earlier node still closes its session.
+	for giveUp := time.Now().Add(firstprocess.OrphanMax + time.Second); ; {
+		v := &viewer{show: func(v View) { f.out.send(toProgram{View: &v}) }}
+		for _, fn := range s.Functions {
+			o.Apps[fn.Name] = func() manager.Application {
+				v.refresh()
+				return &standIn{functions: f, log: o.Logger.With("app", fn.Name), stopTimeout: timing.StopTimeout()}
+			}
+		}
+		if v.node, err = manager.New(o); err != nil {
+			return err
+		}
+		exit := runUntilOrphaned(ctx, v, f)
+		if exit.Code != manager.ExitDuplicate || async.Closed(v.node.Connected()) || time.Now().After(giveUp) || !async.Sleep(ctx, 100*time.Millisecond) {
+			return errorOf(exit)
+		}
+	}
+}
+
+// runUntilOrphaned also stops the node when the program is gone. The node then closes its session, so others take over at once.
+func runUntilOrphaned(ctx context.Context, v *viewer, f *functions) manager.Exit {
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	go func() {
+		if async.Receive(ctx, f.gone) {
+			v.node.Unstable().Note(audit.Event{Type: audit.Command, Node: v.node.Name(), Warning: true, Detail: "the node stops, because its program has crashed or was killed"})
+			stop()
+		}
+	}()
+	return runAndShow(ctx, v)
+}

@@ -1,0 +1,167 @@
+package peer
+
+// This file runs in the child. It knows which functions of the program may run, and holds or kills the program.
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/host/firstprocess"
+	"github.com/regent/regent/manager"
+)
+
+// functions is the program, as its node sees it.
+type functions struct {
+	pid    int
+	out    *outbox
+	stderr *os.File
+	level  slog.LevelVar
+	gone   chan struct{} // closed when no thread of the program is left
+	silent atomic.Int64  // for how many turns of killIfSilent
+
+	mu    sync.Mutex
+	last  callID
+	calls map[callID]*call
+
+	holding sync.Mutex
+	holders int
+	release func()
+}
+
+// call is one call of a function. It counts as running from its sending on.
+type call struct {
+	id   callID
+	over chan struct{} // closed when the function has returned, or the program is gone
+	err  error         // valid after that
+}
+
+func newFunctions(pid int, out *outbox, stderr *os.File) *functions {
+	return &functions{pid: pid, out: out, stderr: stderr, gone: make(chan struct{}), calls: map[callID]*call{}}
+}
+
+// listen returns when the program is gone. The kernel closes the socket after its last thread has ended, also at an exec.
+func (f *functions) listen(messages *json.Decoder, stop func()) {
+	for {
+		var m toNode
+		err := messages.Decode(&m)
+		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, unix.ECONNRESET) {
+			break
+		} else if err != nil {
+			panic(err) // this proves nothing, so the leash must end the program
+		}
+		f.silent.Store(0)
+		f.level.Set(m.Level)
+		if m.Returned != nil {
+			f.noteReturn(*m.Returned)
+		}
+		if m.Stop {
+			stop()
+		}
+	}
+	time.AfterFunc(firstprocess.OrphanMax, func() { os.Exit(1) })
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	close(f.gone)
+	for _, c := range f.calls {
+		close(c.over)
+	}
+	clear(f.calls)
+}
+
+func (f *functions) begin(s manager.Start) *call {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.last++
+	c := &call{id: f.last, over: make(chan struct{})}
+	if async.Closed(f.gone) {
+		close(c.over)
+		return c
+	}
+	f.calls[c.id] = c
+	f.out.send(toProgram{Begin: &beginning{Call: c.id, Start: s, NATSURL: s.NATS.URL}})
+	return c
+}
+
+func (f *functions) cancel(c *call, cause error) {
+	f.out.send(toProgram{Cancel: cancelationOf(c.id, cause)})
+}
+
+func (f *functions) noteReturn(r returned) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	c := f.calls[r.Call]
+	delete(f.calls, r.Call)
+	if r.Failed {
+		c.err = errors.New(r.Error)
+	}
+	close(c.over)
+}
+
+// kill ends the program. Its logger could not say why any more, so the reason goes to its stderr.
+func (f *functions) kill(reason string) {
+	if async.Closed(f.gone) || os.Getppid() != f.pid {
+		return
+	}
+	said := async.Go(func() { _, _ = fmt.Fprintln(f.stderr, "regent kills this program:", reason) })
+	async.ReceiveWithin(context.Background(), said, 5*time.Millisecond) // stderr may block
+	if err := unix.Kill(f.pid, unix.SIGKILL); err != nil && !errors.Is(err, unix.ESRCH) {
+		os.Exit(1) // the leash needs no permission
+	}
+}
+
+// killIfSilent ends a program that hangs, so that its functions run elsewhere. It counts turns, because the node may have stood still too.
+func (f *functions) killIfSilent(limit time.Duration) {
+	for range time.Tick(aliveEvery) {
+		if f.isHeld() {
+			f.silent.Store(0)
+		}
+		if time.Duration(f.silent.Add(1))*aliveEvery > limit && f.anyRuns() {
+			f.kill(fmt.Sprintf("it has stood still for %v while it should run a function", limit))
+		}
+	}
+}
+
+func (f *functions) anyRuns() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return len(f.calls) > 0
+}
+
+// hold keeps the program still until each successful call has its unhold.
+func (f *functions) hold(ctx context.Context) (err error) {
+	f.holding.Lock()
+	defer f.holding.Unlock()
+	if f.holders == 0 {
+		if f.release, err = hold(ctx, f.pid); err != nil {
+			return err
+		}
+	}
+	f.holders++
+	return nil
+}
+
+func (f *functions) unhold() {
+	f.holding.Lock()
+	defer f.holding.Unlock()
+	f.holders--
+	if f.holders == 0 {
+		f.release()
+	}
+}
+
+func (f *functions) isHeld() bool {
+	f.holding.Lock()
+	defer f.holding.Unlock()
+	return f.holders > 0
+}

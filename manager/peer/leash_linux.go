@@ -1,0 +1,68 @@
+package peer
+
+// How does a program die with its node? It reads a pipe that only the node has open, and into which nobody writes.
+// While a function runs, the kernel sends SIGKILL to the program when that pipe closes. This needs no work of either process.
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"runtime"
+
+	"golang.org/x/sys/unix"
+)
+
+// leash is the program's end of the pipe.
+type leash struct{ fd uintptr }
+
+func newLeash() (_ leash, nodesEnd *os.File, _ error) {
+	var ends [2]int
+	if err := unix.Pipe2(ends[:], unix.O_CLOEXEC); err != nil {
+		return leash{}, nil, err
+	}
+	l := leash{uintptr(ends[0])}
+	nodesEnd = os.NewFile(uintptr(ends[1]), "leash")
+	_, noOwner := unix.FcntlInt(l.fd, unix.F_SETOWN, os.Getpid())
+	_, noSignal := unix.FcntlInt(l.fd, unix.F_SETSIG, int(unix.SIGKILL))
+	if err := errors.Join(noOwner, noSignal); err != nil {
+		l.close()
+		_ = nodesEnd.Close()
+		return leash{}, nil, fmt.Errorf("tie the program to its node: %w", err)
+	}
+	return l, nodesEnd, nil
+}
+
+// tighten fails if the node has died already, because the kernel would send no signal then.
+func (l leash) tighten() error {
+	if _, err := unix.FcntlInt(l.fd, unix.F_SETFL, unix.O_ASYNC|unix.O_NONBLOCK); err != nil {
+		return err
+	}
+	if _, err := unix.Read(int(l.fd), make([]byte, 1)); !errors.Is(err, unix.EAGAIN) {
+		return errors.New("the node has died")
+	}
+	return nil
+}
+
+func (l leash) loosen() {
+	_, _ = unix.FcntlInt(l.fd, unix.F_SETFL, unix.O_NONBLOCK) // can't fail on an open pipe
+}
+
+func (l leash) close() { _ = unix.Close(int(l.fd)) }
+
+// keepLeash gives the node's end to a thread that does nothing else, and has its own table of files. A shared table stays open
+// until the last thread of a killed node has ended, and one of them may hang on a disk.
+// Call it before the node opens files, because the thread keeps a copy of each.
+func keepLeash() {
+	unshared := make(chan error)
+	go func() {
+		runtime.LockOSThread()
+		const beyondAll = 1 << 30 // so the call closes nothing
+		unshared <- unix.CloseRange(beyondAll, beyondAll, unix.CLOSE_RANGE_UNSHARE)
+		for {
+			_ = unix.Pause()
+		}
+	}()
+	if <-unshared == nil { // it needs Linux 5.9
+		_ = unix.Close(leashFD)
+	}
+}

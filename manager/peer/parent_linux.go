@@ -1,0 +1,200 @@
+package peer
+
+// This file runs in the program. It starts the child, and calls and cancels the functions as the node says.
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/host/firstprocess"
+	"github.com/regent/regent/manager"
+	"github.com/regent/regent/manager/internal/app/run"
+	"github.com/regent/regent/manager/internal/node/keys"
+	"github.com/regent/regent/manager/local/samehost"
+	"github.com/regent/regent/manager/unstable"
+)
+
+const (
+	aliveEvery = time.Second
+	helloMax   = 30 * time.Second // the init function of another package may block in the child
+	lastLogMax = 2 * time.Second  // the program's logger may block
+)
+
+// parent is the program's side of the child.
+type parent struct {
+	Program
+	child  *os.Process
+	socket *os.File
+	leash  leash
+	logins *keys.AppLogins
+	logged <-chan struct{} // closed after the child's last line
+
+	sending sync.Mutex
+
+	mu    sync.Mutex
+	calls map[callID]context.CancelCauseFunc
+}
+
+func (p Program) runInChild(ctx context.Context) error {
+	par, err := p.startChild()
+	if err != nil {
+		return fmt.Errorf("%w: %w", errNoChild, err)
+	}
+	messages := json.NewDecoder(par.socket)
+	err, inTime := async.Within(ctx, helloMax, func() error { return messages.Decode(new(toProgram)) })
+	if err != nil || !inTime {
+		return fmt.Errorf("%w: the child has not reached regent's code (%s). The init function of another package may fail when it runs twice", errNoChild, par.end())
+	}
+	par.send(toNode{Settings: &p.Settings})
+	stopSignals := async.Start(context.Background(), func(alive context.Context) {
+		for async.Sleep(alive, aliveEvery) {
+			par.send(toNode{})
+		}
+	})
+	defer stopSignals()
+	defer context.AfterFunc(ctx, func() { par.send(toNode{Stop: true}) })()
+
+	why := par.obey(messages)
+	state := par.end()
+	if why == "" {
+		why = "the process of the node has died: " + state
+	}
+	return errors.New(why)
+}
+
+func (p Program) startChild() (*parent, error) {
+	if err := firstprocess.CheckRepeatable(); err != nil {
+		return nil, err
+	}
+	logins, err := p.newLogins()
+	if err != nil {
+		return nil, err
+	}
+	null, err := os.OpenFile(os.DevNull, os.O_RDWR, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = null.Close() }()
+	log, nodesLog, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = nodesLog.Close() }()
+	par := &parent{Program: p, logins: logins, calls: map[callID]context.CancelCauseFunc{}}
+	par.logged = async.Go(func() {
+		copyLog(p.Log, log)
+		_ = log.Close()
+	})
+	var nodesEnd *os.File
+	if par.leash, nodesEnd, err = newLeash(); err != nil {
+		return nil, err
+	}
+	defer func() { _ = nodesEnd.Close() }()
+
+	// The init functions of other packages may need the environment.
+	env := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, samehost.ParentVariable+"=") })
+	files := []*os.File{null, null, null, nodesEnd, nodesLog, os.Stderr}
+	par.child, _, par.socket, err = samehost.Reexec(childName, os.ProcAttr{Env: env, Files: files, Sys: &syscall.SysProcAttr{}})
+	if err != nil {
+		par.leash.close()
+		return nil, err
+	}
+	allowHold(par.child.Pid)
+	return par, nil
+}
+
+func (p Program) newLogins() (*keys.AppLogins, error) {
+	cookie, err := manager.NewCookie(p.Cookie)
+	if err != nil {
+		return nil, err
+	}
+	authority, err := cred.Derive(cookie, unstable.DefaultCluster)
+	if err != nil {
+		return nil, err
+	}
+	return &keys.AppLogins{Authority: cred.NewCurrentAuthority(authority)}, nil
+}
+
+// end makes sure that the child is gone, and says how it has ended. If a function still runs, the leash ends the program here.
+func (par *parent) end() string {
+	_ = par.child.Kill()
+	state, _ := par.child.Wait() // fails if the program reaps all its children itself
+	_ = par.socket.Close()       // not earlier: the node takes that for the end of all functions
+	par.leash.close()
+	async.ReceiveWithin(context.Background(), par.logged, lastLogMax)
+	return state.String()
+}
+
+func (par *parent) send(m toNode) {
+	m.Level = lowestLevel(par.Log)
+	par.sending.Lock()
+	defer par.sending.Unlock()
+	_ = json.NewEncoder(par.socket).Encode(m) // obey notices that the node is gone
+}
+
+// obey returns why the node has ended, or "" if it has died.
+func (par *parent) obey(messages *json.Decoder) string {
+	for {
+		var m toProgram
+		switch err := messages.Decode(&m); {
+		case err != nil, m.Ended != "":
+			return m.Ended
+		case m.View != nil:
+			par.Show(*m.View)
+		case m.Cancel != nil:
+			par.cancel(m.Cancel)
+		case m.Begin != nil && par.begin(*m.Begin) != nil:
+			return ""
+		}
+	}
+}
+
+func (par *parent) begin(b beginning) error {
+	par.mu.Lock()
+	defer par.mu.Unlock()
+	if err := par.leash.tighten(); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancelCause(context.Background())
+	par.calls[b.Call] = cancel
+	par.logins.ForFunction(ctx, &b.Start, b.NATSURL)
+	name := string(b.Start.App)
+	result := run.Call("Run", par.Log.With("app", name), func() error { return par.Code[name](ctx, b.Start) })
+	go func() {
+		r := returned{Call: b.Call}
+		if err := <-result; err != nil {
+			r.Failed, r.Error = true, err.Error()
+		}
+		cancel(nil)
+		par.forget(b.Call)
+		par.send(toNode{Returned: &r})
+	}()
+	return nil
+}
+
+func (par *parent) cancel(c *cancelation) {
+	par.mu.Lock()
+	defer par.mu.Unlock()
+	if cancel := par.calls[c.Call]; cancel != nil {
+		cancel(c)
+	}
+}
+
+func (par *parent) forget(id callID) {
+	par.mu.Lock()
+	defer par.mu.Unlock()
+	delete(par.calls, id)
+	if len(par.calls) == 0 {
+		par.leash.loosen()
+	}
+}

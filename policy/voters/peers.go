@@ -1,0 +1,35 @@
+package voters
+
+// How do the voters follow the list of peers in a Go program?
+
+import (
+	"slices"
+
+	"github.com/regent/regent/policy/node"
+)
+
+// CountFor returns how many of so many peers vote.
+func CountFor(peers int) int {
+	switch {
+	case peers >= 5:
+		return 5
+	case peers >= 3:
+		return 3
+	}
+	return 1
+}
+
+// ForPeers returns the voters that this node should ask for, or nil. It may ask once all these peers run with the same list.
+// A voter that is listed stays if it can, so an operator's choice and an automatic replacement last.
+// Only one present voter asks, so two versions of the program don't undo each other's changes.
+func (r Roster) ForPeers(self node.Name, peers []node.Name) []node.Name {
+	peers = slices.Sorted(slices.Values(peers))
+	kept, count := among(peers, r.Voters), CountFor(len(peers))
+	fits := len(kept) == len(r.Voters) && len(kept) == count
+	if fits || !r.Fixed() || r.Changing() || r.Recovering || len(kept) == 0 || kept[0] != self {
+		return nil
+	}
+	want := slices.Concat(kept, without(peers, kept))[:count]
+	slices.Sort(want)
+	return want
+}

@@ -1,0 +1,34 @@
+package voters
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/regent/regent/policy/node"
+)
+
+func TestTheVotersFollowThePeers(t *testing.T) {
+	nodes := func(letters string) (all []node.Name) {
+		for _, l := range letters {
+			all = append(all, node.Name(string(l)+"@h"))
+		}
+		return all
+	}
+	for _, c := range []struct{ why, voters, peers, self, want string }{
+		{"one becomes three", "b", "cab", "b", "abc"},
+		{"only a voter asks", "b", "cab", "a", ""},
+		{"only one voter asks", "abc", "abcde", "b", ""},
+		{"three become five", "abc", "abcde", "a", "abcde"},
+		{"a fourth peer does not vote", "bcd", "abcd", "b", ""},
+		{"a voter is replaced", "abc", "bcd", "b", "bcd"},
+		{"five become three", "abcde", "bcde", "b", "bcd"},
+		{"three become one", "abc", "c", "c", "c"},
+		{"a former voter can't take the cluster over", "a", "b", "b", ""},
+	} {
+		r := Roster{ID: "id", Voters: nodes(c.voters)}
+		got := strings.NewReplacer("@h", "", ", ", "").Replace(List(r.ForPeers(nodes(c.self)[0], nodes(c.peers))))
+		if got != c.want {
+			t.Errorf("%s: got %q, want %q", c.why, got, c.want)
+		}
+	}
+}

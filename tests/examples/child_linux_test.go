@@ -1,0 +1,264 @@
+package examples
+
+// The node of a program runs in a child process. These tests end or stop one of the two.
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/regent/regent/internal/host/procinfo"
+	"github.com/regent/regent/tests/internal/rig"
+	"github.com/regent/regent/tests/kit/port"
+	"github.com/regent/regent/tests/kit/wait"
+)
+
+// tickers are three peers of tests/internal/ticker.
+type tickers struct {
+	*rig.Host
+	t        *testing.T
+	peers    []string
+	env      []string
+	programs [3]*rig.Process
+}
+
+func newTickers(t *testing.T, env ...string) *tickers {
+	t.Parallel()
+	k := &tickers{Host: rig.NewHost(t), t: t, env: env}
+	for range k.programs {
+		k.peers = append(k.peers, port.Peer(t))
+	}
+	return k
+}
+
+// start starts a peer, with the first count entries as its list.
+func (k *tickers) start(i, count int, prefix ...string) {
+	argv := append(prefix, rig.Build(k.t, "./tests/internal/ticker"))
+	cmd := k.Command(argv[0], argv[1:]...)
+	cmd.Env = append(cmd.Env, "SELF="+k.peers[i], "PEERS="+strings.Join(k.peers[:count], ","), "COOKIE="+rig.HostCookie, fmt.Sprint("DIR=data", i), "TICKS=ticks")
+	cmd.Env = append(cmd.Env, k.env...)
+	k.programs[i] = rig.Start(k.t, cmd)
+}
+
+func (k *tickers) startAll() {
+	for i := range k.programs {
+		k.start(i, 3)
+	}
+	k.awaitWell()
+}
+
+func (k *tickers) regent(args ...string) rig.Result {
+	return k.Run(append(args, "--server", strings.Join(k.peers, ","), "--cookie-file", "cookie")...)
+}
+
+func (k *tickers) await(words string, args ...string) {
+	k.t.Helper()
+	wait.Seeing(k.t, words, func() (string, bool) {
+		r := k.regent(args...)
+		return r.Out + r.ErrOut, r.Code == 0 && strings.Contains(r.Out, words)
+	})
+}
+
+func (k *tickers) awaitWell() {
+	k.t.Helper()
+	k.await("all is well", "status", "--check")
+}
+
+// signalNode signals the child of a program.
+func (k *tickers) signalNode(i int, s syscall.Signal) {
+	k.t.Helper()
+	family := procinfo.Descendants(k.programs[i].Cmd.Process.Pid, 3)
+	if len(family) != 2 {
+		k.t.Fatalf("the program and its children are %v", family)
+	}
+	rig.Check(k.t, syscall.Kill(family[1], s))
+}
+
+// cutOffFirst takes the quorum away until heal() is called.
+func (k *tickers) cutOffFirst() (heal func()) {
+	k.signalNode(1, syscall.SIGSTOP)
+	k.signalNode(2, syscall.SIGSTOP)
+	return func() {
+		k.signalNode(1, syscall.SIGCONT)
+		k.signalNode(2, syscall.SIGCONT)
+	}
+}
+
+func (k *tickers) isHeld(i int) bool {
+	stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", k.programs[i].Cmd.Process.Pid))
+	return strings.Contains(string(stat), ") t ")
+}
+
+func (k *tickers) awaitCalls(i, count int) {
+	k.t.Helper()
+	wait.Seeing(k.t, fmt.Sprint(count, " calls"), func() (string, bool) {
+		log := k.programs[i].Stderr()
+		return log, strings.Count(log, "the function begins") == count
+	})
+}
+
+// checkOrder fails if an instance has worked after a later one.
+func (k *tickers) checkOrder() {
+	k.t.Helper()
+	var epochs []int
+	for line := range strings.Lines(k.Read("ticks")) {
+		var at, epoch int
+		var peer string
+		if _, err := fmt.Sscan(line, &at, &peer, &epoch); err == nil {
+			epochs = append(epochs, epoch)
+		}
+	}
+	if epochs = slices.Compact(epochs); len(epochs) == 0 || !slices.IsSorted(epochs) {
+		k.t.Errorf("the epochs have worked in this order: %v", epochs)
+	}
+}
+
+func TestACrashNeedsNoLeaseAndTheProgramMayRestartAtOnce(t *testing.T) {
+	k := newTickers(t, "LEASE=20s")
+	k.startAll()
+	k.awaitCalls(0, 1)
+	crashed := k.programs[0]
+	crashed.Signal(syscall.SIGKILL)
+	k.start(0, 3)
+	k.awaitCalls(0, 1)
+	k.await("its program has crashed", "events")
+	if events := k.regent("events").Out; !strings.Contains(events, "node_left") || strings.Contains(events, "node_down") {
+		t.Errorf("the node has not closed its session:\n%s", events)
+	}
+	if count := strings.Count(crashed.Stderr(), "main begins"); count != 1 {
+		t.Errorf("main has begun %d times", count)
+	}
+	k.checkOrder()
+}
+
+func TestProcessOneWaitsForTheNodeOfACrashedProgram(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("SKIPPED: a PID namespace needs root")
+	}
+	k := newTickers(t, "LEASE=20s")
+	k.start(0, 3, "unshare", "--pid", "--fork", "--mount-proc", "--kill-child")
+	k.start(1, 3)
+	k.start(2, 3)
+	k.awaitWell()
+	k.awaitCalls(0, 1)
+	family := procinfo.Descendants(k.programs[0].Cmd.Process.Pid, 5) // unshare, process 1, the program, its node
+	if len(family) != 4 {
+		t.Fatalf("the processes are %v", family)
+	}
+	rig.Check(t, syscall.Kill(family[2], syscall.SIGKILL))
+	k.awaitCalls(1, 1)
+	if events := k.regent("events").Out; strings.Contains(events, "node_down") {
+		t.Errorf("the node has not closed its session:\n%s", events)
+	}
+	k.programs[0].Exits(128 + 9)
+}
+
+func TestOnlyAProgramWithAFunctionDiesWithItsNode(t *testing.T) {
+	k := newTickers(t, "LEASE=20s")
+	k.startAll()
+	k.awaitCalls(0, 1)
+	k.programs[0].Signal(syscall.SIGSTOP) // so only the kernel can end it
+	k.signalNode(0, syscall.SIGKILL)
+	k.programs[0].Wait()
+	k.awaitCalls(1, 1)
+	k.checkOrder()
+	k.signalNode(2, syscall.SIGKILL)
+	k.programs[2].Exits(1)
+	k.programs[2].Says("the process of the node has died")
+}
+
+func TestAProgramOutlivesTheLossOfItsLease(t *testing.T) {
+	k := newTickers(t)
+	k.startAll()
+	k.awaitCalls(0, 1)
+	heal := k.cutOffFirst()
+	k.programs[0].Says("the function is canceled: fenced")
+	k.programs[0].Says("the function returns")
+	heal()
+	k.awaitCalls(0, 2)
+	k.checkOrder()
+	if code := k.programs[0].Terminate(); code != 0 {
+		t.Errorf("the program exits with %d", code)
+	}
+}
+
+func TestALateFunctionStandsStillUntilTheLeaseIsBack(t *testing.T) {
+	for _, kind := range []string{"function", "job"} {
+		t.Run(kind, func(t *testing.T) {
+			k := newTickers(t, "LINGER=4s")
+			if kind == "job" {
+				k.env = append(k.env, "JOB=yes")
+			}
+			k.startAll()
+			if kind == "job" {
+				k.await("", "trigger", "tick")
+			}
+			k.awaitCalls(0, 1)
+			heal := k.cutOffFirst()
+			wait.For(t, "the program is held", func() bool { return k.isHeld(0) })
+			time.Sleep(100 * time.Millisecond) // for its other threads
+			before := k.Read("ticks")
+			k.programs[0].Signal(syscall.SIGCONT)
+			time.Sleep(300 * time.Millisecond)
+			if k.Read("ticks") != before || !k.isHeld(0) {
+				t.Error("SIGCONT has woken the program")
+			}
+			heal()
+			k.programs[0].Says("the function returns")
+			if kind == "job" {
+				k.await("interrupted", "why", "tick")
+				k.awaitCalls(0, 1)
+				k.await("", "trigger", "tick")
+			}
+			k.awaitCalls(0, 2)
+			k.checkOrder()
+		})
+	}
+}
+
+func TestAProgramThatHangsIsReplaced(t *testing.T) {
+	rig.Slow(t)
+	k := newTickers(t)
+	k.startAll()
+	k.awaitCalls(0, 1)
+	k.programs[0].Signal(syscall.SIGSTOP)
+	time.Sleep(6 * time.Second)
+	k.programs[0].Signal(syscall.SIGCONT)
+	k.awaitWell()
+	if log := k.programs[0].Stderr(); k.programs[0].Ended() || strings.Contains(log, "is canceled") {
+		t.Fatalf("a short stop has disturbed the function:\n%s", log)
+	}
+	k.programs[0].Signal(syscall.SIGSTOP)
+	k.awaitCalls(1, 1)
+	k.programs[0].Says("regent kills this program: it has stood still")
+	k.checkOrder()
+}
+
+func TestTheNodeStaysInAProgramThatCanNotStartTwice(t *testing.T) {
+	k := newTickers(t, "ONCE=once")
+	k.start(0, 1)
+	k.programs[0].Says("the node runs inside this program")
+	k.programs[0].Says("ttl=20s")
+	k.awaitCalls(0, 1)
+}
+
+func TestTheVotersFollowThePeers(t *testing.T) {
+	k := newTickers(t, "LEASE=20s")
+	k.start(0, 1)
+	k.awaitCalls(0, 1)
+	k.start(1, 3)
+	k.start(2, 3)
+	k.await("1 server", "status")
+	k.programs[0].Terminate()
+	k.start(0, 3)
+	k.programs[0].Says("the voters change")
+	k.await("the voters are now", "events")
+	k.awaitWell()
+	k.programs[0].Kill()
+	k.awaitCalls(1, 1)
+	k.checkOrder()
+}

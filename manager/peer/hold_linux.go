@@ -5,11 +5,8 @@ package peer
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"os"
 	"runtime"
-	"strconv"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -23,8 +20,8 @@ func allowHold(nodePID int) { _ = unix.Prctl(unix.PR_SET_PTRACER, uintptr(nodePI
 
 // hold returns when no thread of the process runs or is inside a system call. After an error, the caller must kill the process.
 func hold(ctx context.Context, pid int) (release func(), _ error) {
-	if self, _ := os.Readlink("/proc/self"); self != strconv.Itoa(os.Getpid()) {
-		return nil, errors.New("/proc does not show the threads of the program")
+	if err := procinfo.CheckTable(); err != nil {
+		return nil, err
 	}
 	held, released := make(chan error), make(chan struct{})
 	ended := async.Go(func() {

@@ -28,9 +28,9 @@ type callID uint64
 // toNode is a message from the program. Each one shows that the program is alive.
 type toNode struct {
 	Level    slog.Level // the lowest that its log takes
-	Settings *Settings  `json:",omitempty"` // only in the first message
-	Returned *returned  `json:",omitempty"`
-	Stop     bool       `json:",omitempty"`
+	Settings *Settings  // only in the first message
+	Returned *returned
+	Stop     bool
 }
 
 type returned struct {
@@ -41,10 +41,10 @@ type returned struct {
 
 // toProgram is a message from the node. The first one is empty.
 type toProgram struct {
-	View   *View        `json:",omitempty"`
-	Begin  *beginning   `json:",omitempty"`
-	Cancel *cancelation `json:",omitempty"`
-	Ended  string       `json:",omitempty"` // why the node has ended
+	View   *View
+	Begin  *beginning
+	Cancel *cancelation
+	Ended  string // why the node has ended
 }
 
 type beginning struct {

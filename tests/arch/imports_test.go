@@ -115,7 +115,7 @@ var libraries = map[string][]string{
 	"github.com/synadia-io/orbit.go/...":       {"cmd/regent", "kv"},
 	"golang.org/x/crypto/argon2":               {"bus/cred"},
 	"golang.org/x/net/proxy":                   {"bus"},
-	"golang.org/x/sys/unix":                    {"internal/host/...", samehost, app + "osproc", app + "applog", fence + "warden", fence + "watchdog", "manager/singleton/foreground", "manager/internal/storage", "manager/internal/storage/dircopy", "manager/internal/resource/systemd", "manager/internal/resource/unit", "manager/internal/resource/compose", "manager/internal/resource/floatingip", "manager/internal/resource/mount", "manager/internal/node/link", "cmd/regent/..."},
+	"golang.org/x/sys/unix":                    {"internal/host/...", samehost, app + "osproc", app + "applog", fence + "warden", fence + "watchdog", "manager/singleton/foreground", "manager/internal/storage", "manager/internal/storage/dircopy", "manager/internal/resource/systemd", "manager/internal/resource/unit", "manager/internal/resource/compose", "manager/internal/resource/floatingip", "manager/internal/resource/mount", "manager/internal/node/link", "manager/peer", "cmd/regent/..."},
 	"golang.org/x/time/rate":                   {"manager/internal/storage"},
 	"golang.org/x/text/...":                    {"policy/config/tree"},
 	"golang.org/x/term":                        {"cmd/regent"},

@@ -5,14 +5,14 @@ import (
 	"errors"
 	"os"
 	"os/signal"
-	"path/filepath"
 	"runtime/debug"
 	"slices"
-	"strconv"
 	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/internal/host/procinfo"
 )
 
 func init() {
@@ -68,12 +68,11 @@ const OrphanMax = 3 * time.Second
 // awaitNodes gives such nodes that time, because the kernel kills them with process 1.
 func awaitNodes() {
 	giveUp := time.Now().Add(OrphanMax)
-	names, _ := filepath.Glob("/proc/[0-9]*/comm")
-	for _, file := range names {
-		if name, _ := os.ReadFile(file); string(name) != "Regent-peer\n" {
+	pids, _ := procinfo.All()
+	for _, pid := range pids {
+		if procinfo.Name(pid) != "Regent-peer" {
 			continue
 		}
-		pid, _ := strconv.Atoi(filepath.Base(filepath.Dir(file)))
 		for time.Now().Before(giveUp) {
 			if ended, err := unix.Wait4(pid, nil, unix.WNOHANG, nil); ended != 0 || err != nil {
 				break

@@ -60,7 +60,7 @@ func fullBeat() machine.Heartbeat {
 		Waiting:     []string{"node3@lxw to come", "a quorum"},
 		Remarks:     status.Remarks{{App: "runs", Kind: trouble.Killed, Text: "it was killed. Wait", Advice: "Wait", Time: 1767366245123}},
 		FileSystems: []machine.FileSystem{{App: "runs", Path: "/srv/a b", UUID: "5f0c1d52-7a3e-4b86-9c41-2d6e8b0a7f13"}},
-		Edition:     4, Changes: true, Direct: true, Asks: true, Rest: "yes", Short: 1e9, WhyLong: "it needs three voters",
+		Edition:     4, Changes: true, Direct: true, Asks: true, Rest: "yes", Short: 1e9, WhyLong: "it needs three voters", Unasked: true,
 		Seq: 4711, Heard: []machine.Echo{{Process: "8b1d6a3c-2a0e-4a39-8a53-5c1f0a7d9e02", N: 12}},
 	}
 }

@@ -2,6 +2,7 @@ package manager
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -27,8 +28,9 @@ func peersFunction(peers []node.Name) proc.Func {
 func (n *Node) followPeers(ctx context.Context) {
 	var refusal string // the last one in the log
 	for bus.SleepToBeat(ctx, time.Second) {
-		want := n.roster.Get().ForPeers(n.Name(), n.opts.Peers)
-		if want == nil || !n.allPeersAgree(ctx) {
+		roster := n.roster.Get()
+		want := roster.ForPeers(n.Name(), n.opts.Peers)
+		if want == nil || !n.allAgree(ctx, roster.Voters) {
 			continue
 		}
 		limited, cancel := context.WithTimeout(ctx, deployPatience)
@@ -43,13 +45,14 @@ func (n *Node) followPeers(ctx context.Context) {
 	}
 }
 
-func (n *Node) allPeersAgree(ctx context.Context) bool {
+func (n *Node) allAgree(ctx context.Context, present []node.Name) bool {
 	ctx, cancel := context.WithTimeout(ctx, deployPatience)
 	defer cancel()
 	own := slices.Sorted(slices.Values(n.opts.Peers))
-	agreed := async.Map(own, func(peer node.Name) bool {
-		theirs, err := proc.Apply[[]node.Name](ctx, n.procs.System, peer, functionPeers, nil)
-		return err == nil && slices.Equal(theirs, own)
+	asked := slices.Compact(slices.Sorted(slices.Values(slices.Concat(own, present))))
+	answers := async.Map(asked, func(other node.Name) voters.PeerList {
+		theirs, err := proc.Apply[[]node.Name](ctx, n.procs.System, other, functionPeers, nil)
+		return voters.PeerList{Of: other, Peers: theirs, IsUp: err == nil || errors.Is(err, proc.ErrNoFunction)}
 	})
-	return !slices.Contains(agreed, false)
+	return voters.AllAgree(own, answers)
 }

@@ -36,11 +36,19 @@ func runChild(parent int) {
 	for fd := samehost.SocketFD; fd <= stderrFD; fd++ {
 		unix.CloseOnExec(fd)
 	}
+	leash, err := receiveLeash(samehost.SocketFD)
+	if err != nil {
+		return
+	}
 	_ = unix.SetNonblock(samehost.SocketFD, true) // so Go opens its poller now, which the thread of the leash must have too
 	socket := os.NewFile(samehost.SocketFD, "program")
-	keepLeash()
+	keepLeash(leash)
 	f := newFunctions(parent, newOutbox(socket), os.NewFile(stderrFD, "stderr"))
 	_ = debug.SetCrashOutput(f.stderr, debug.CrashOptions{}) // a program may have closed its stderr
+	if err := checkHold(parent); err != nil {
+		<-f.out.send(toProgram{Ended: "the child could not hold the program still: " + err.Error()})
+		return
+	}
 	f.out.send(toProgram{})
 
 	messages := json.NewDecoder(socket)
@@ -52,8 +60,8 @@ func runChild(parent int) {
 	manager.Protect()
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
-	go f.listen(messages, stop)
-	err := runForProgram(ctx, *first.Settings, f)
+	go f.listen(messages, os.NewFile(trailFD, "trail"), stop)
+	err = runForProgram(ctx, *first.Settings, f)
 	<-f.out.send(toProgram{Ended: err.Error()})
 }
 
@@ -65,7 +73,7 @@ func runForProgram(ctx context.Context, s Settings, f *functions) error {
 	}
 	o.Logger = slog.New(logSender{to: gob.NewEncoder(os.NewFile(logFD, "log")), level: &f.level})
 	o.EndProgram = f.kill
-	go f.killIfSilent(timing.SilenceMax())
+	go f.watchSilence(timing.SilenceMax())
 
 	// After a crash, a supervisor may restart the program while its earlier node still closes its session.
 	for giveUp := time.Now().Add(firstprocess.OrphanMax + time.Second); ; {
@@ -79,7 +87,10 @@ func runForProgram(ctx context.Context, s Settings, f *functions) error {
 		if v.node, err = manager.New(o); err != nil {
 			return err
 		}
-		exit := runUntilOrphaned(ctx, v, f)
+		exit, wasIdle := runUntilOrphaned(ctx, v, f)
+		if wasIdle && f.awaitWord(ctx) {
+			continue
+		}
 		if exit.Code != manager.ExitDuplicate || async.Closed(v.node.Connected()) || time.Now().After(giveUp) || !async.Sleep(ctx, 100*time.Millisecond) {
 			return errorOf(exit)
 		}
@@ -87,14 +98,23 @@ func runForProgram(ctx context.Context, s Settings, f *functions) error {
 }
 
 // runUntilOrphaned also stops the node when the program is gone. The node then closes its session, so others take over at once.
-func runUntilOrphaned(ctx context.Context, v *viewer, f *functions) manager.Exit {
+// It does the same for a program that stands still without a function, because that could not take one.
+func runUntilOrphaned(ctx context.Context, v *viewer, f *functions) (_ manager.Exit, wasIdle bool) {
 	ctx, stop := context.WithCancel(ctx)
-	defer stop()
-	go func() {
-		if async.Receive(ctx, f.gone) {
-			v.node.Unstable().Note(audit.Event{Type: audit.Command, Node: v.node.Name(), Warning: true, Detail: "the node stops, because its program has crashed or was killed"})
-			stop()
+	watched := async.Go(func() {
+		defer stop()
+		why := "has crashed or was killed"
+		select {
+		case <-ctx.Done():
+			return
+		case <-f.gone:
+		case <-f.stillAndIdle:
+			why, wasIdle = "stands still", true
 		}
-	}()
-	return runAndShow(ctx, v)
+		v.node.Unstable().Note(audit.Event{Type: audit.Command, Node: v.node.Name(), Warning: true, Detail: "the node stops, because its program " + why})
+	})
+	exit := runAndShow(ctx, v)
+	stop()
+	<-watched
+	return exit, wasIdle
 }

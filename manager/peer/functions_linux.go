@@ -28,7 +28,9 @@ type functions struct {
 	stderr *os.File
 	level  slog.LevelVar
 	gone   chan struct{} // closed when no thread of the program is left
-	silent atomic.Int64  // for how many turns of killIfSilent
+	silent atomic.Int64  // for how many turns of watchSilence
+
+	stillAndIdle chan struct{} // see watchSilence
 
 	mu    sync.Mutex
 	last  callID
@@ -37,6 +39,7 @@ type functions struct {
 	holding sync.Mutex
 	holders int
 	release func()
+	stopped subprocesses
 }
 
 // call is one call of a function. It counts as running from its sending on.
@@ -47,11 +50,11 @@ type call struct {
 }
 
 func newFunctions(pid int, out *outbox, stderr *os.File) *functions {
-	return &functions{pid: pid, out: out, stderr: stderr, gone: make(chan struct{}), calls: map[callID]*call{}}
+	return &functions{pid: pid, out: out, stderr: stderr, gone: make(chan struct{}), stillAndIdle: make(chan struct{}), calls: map[callID]*call{}}
 }
 
 // listen returns when the program is gone. The kernel closes the socket after its last thread has ended, also at an exec.
-func (f *functions) listen(messages *json.Decoder, stop func()) {
+func (f *functions) listen(messages *json.Decoder, trail io.Reader, stop func()) {
 	for {
 		var m toNode
 		err := messages.Decode(&m)
@@ -70,6 +73,10 @@ func (f *functions) listen(messages *json.Decoder, stop func()) {
 		}
 	}
 	time.AfterFunc(firstprocess.OrphanMax, func() { os.Exit(1) })
+	f.killStopped()
+	if f.anyRuns() {
+		_, _ = io.Copy(io.Discard, trail)
+	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	close(f.gone)
@@ -120,16 +127,36 @@ func (f *functions) kill(reason string) {
 	}
 }
 
-// killIfSilent ends a program that hangs, so that its functions run elsewhere. It counts turns, because the node may have stood still too.
-func (f *functions) killIfSilent(limit time.Duration) {
+// killStopped follows the end of the program.
+func (f *functions) killStopped() {
+	f.holding.Lock()
+	defer f.holding.Unlock()
+	f.stopped.signal(unix.SIGKILL)
+	f.stopped = nil
+}
+
+// watchSilence ends a program that hangs, so that its functions run elsewhere. If none runs, it only signals stillAndIdle.
+// It counts turns, because the node may have stood still too.
+func (f *functions) watchSilence(limit time.Duration) {
 	for range time.Tick(aliveEvery) {
 		if f.isHeld() {
 			f.silent.Store(0)
 		}
-		if time.Duration(f.silent.Add(1))*aliveEvery > limit && f.anyRuns() {
+		switch {
+		case time.Duration(f.silent.Add(1))*aliveEvery <= limit:
+		case f.anyRuns():
 			f.kill(fmt.Sprintf("it has stood still for %v while it should run a function", limit))
+		default:
+			async.Offer(f.stillAndIdle, struct{}{})
 		}
 	}
+}
+
+// awaitWord reports whether a silent program goes on.
+func (f *functions) awaitWord(ctx context.Context) bool {
+	for f.silent.Load() > 1 && !async.Closed(f.gone) && async.Sleep(ctx, aliveEvery/4) {
+	}
+	return ctx.Err() == nil && !async.Closed(f.gone)
 }
 
 func (f *functions) anyRuns() bool {
@@ -146,6 +173,7 @@ func (f *functions) hold(ctx context.Context) (err error) {
 		if f.release, err = hold(ctx, f.pid); err != nil {
 			return err
 		}
+		f.stopped = stopSubprocesses(f.pid)
 	}
 	f.holders++
 	return nil
@@ -156,6 +184,8 @@ func (f *functions) unhold() {
 	defer f.holding.Unlock()
 	f.holders--
 	if f.holders == 0 {
+		f.stopped.signal(unix.SIGCONT)
+		f.stopped = nil
 		f.release()
 	}
 }

@@ -18,11 +18,23 @@ import (
 // allowHold is called in the program. It fails only on kernels that need no such permission.
 func allowHold(nodePID int) { _ = unix.Prctl(unix.PR_SET_PTRACER, uintptr(nodePID), 0, 0, 0) }
 
+// checkHold tries whether the system allows a hold. The process does not notice that.
+func checkHold(pid int) (err error) {
+	if err := procinfo.CheckNamespace(); err != nil {
+		return err
+	}
+	<-async.Go(func() {
+		runtime.LockOSThread() // the end of the thread detaches it
+		err = ptrace(unix.PTRACE_SEIZE, pid, 0)
+	})
+	if err != nil {
+		return fmt.Errorf("ptrace: %w", err)
+	}
+	return nil
+}
+
 // hold returns when no thread of the process runs or is inside a system call. After an error, the caller must kill the process.
 func hold(ctx context.Context, pid int) (release func(), _ error) {
-	if err := procinfo.CheckTable(); err != nil {
-		return nil, err
-	}
 	held, released := make(chan error), make(chan struct{})
 	ended := async.Go(func() {
 		// Only the thread that has attached may detach. It ends with this goroutine, which also frees the threads of a killed program.

@@ -49,10 +49,45 @@ func (l leash) loosen() {
 
 func (l leash) close() { _ = unix.Close(int(l.fd)) }
 
+// sendLeash gives the node's end to the child. A file that the child inherits would also reach each process
+// that an init function starts there, and the pipe would then outlive the node.
+func sendLeash(socket, nodesEnd *os.File) error {
+	raw, err := socket.SyscallConn()
+	if err != nil {
+		return err
+	}
+	var notSent error
+	err = raw.Control(func(fd uintptr) {
+		notSent = unix.Sendmsg(int(fd), []byte{0}, unix.UnixRights(int(nodesEnd.Fd())), nil, unix.MSG_NOSIGNAL)
+	})
+	return errors.Join(err, notSent)
+}
+
+// receiveLeash needs a socket that blocks.
+func receiveLeash(socket int) (fd int, _ error) {
+	control := make([]byte, unix.CmsgSpace(4))
+	_, size, _, _, err := unix.Recvmsg(socket, make([]byte, 1), control, unix.MSG_CMSG_CLOEXEC)
+	if err != nil {
+		return 0, err
+	}
+	if size == 0 {
+		return 0, errors.New("the program has sent no file")
+	}
+	header, data, _, err := unix.ParseOneSocketControlMessage(control[:size])
+	if err != nil {
+		return 0, err
+	}
+	fds, err := unix.ParseUnixRights(&unix.SocketControlMessage{Header: header, Data: data})
+	if err != nil {
+		return 0, err
+	}
+	return fds[0], nil
+}
+
 // keepLeash gives the node's end to a thread that does nothing else, and has its own table of files. A shared table stays open
 // until the last thread of a killed node has ended, and one of them may hang on a disk.
 // Call it before the node opens files, because the thread keeps a copy of each.
-func keepLeash() {
+func keepLeash(fd int) {
 	unshared := make(chan error)
 	go func() {
 		runtime.LockOSThread()
@@ -63,6 +98,6 @@ func keepLeash() {
 		}
 	}()
 	if <-unshared == nil { // it needs Linux 5.9
-		_ = unix.Close(leashFD)
+		_ = unix.Close(fd)
 	}
 }

@@ -22,12 +22,14 @@ import (
 	"github.com/regent/regent/manager/internal/node/keys"
 	"github.com/regent/regent/manager/local/samehost"
 	"github.com/regent/regent/manager/unstable"
+	"github.com/regent/regent/policy/applying/program"
 )
 
 const (
 	aliveEvery = time.Second
 	helloMax   = 30 * time.Second // the init function of another package may block in the child
 	lastLogMax = 2 * time.Second  // the program's logger may block
+	stopMargin = 30 * time.Second // a node that needs this much longer to stop than its functions hangs
 )
 
 // parent is the program's side of the child.
@@ -36,6 +38,9 @@ type parent struct {
 	child  *os.Process
 	socket *os.File
 	leash  leash
+	trail  *os.File
+	ended  <-chan struct{}  // closed when the child is gone
+	state  *os.ProcessState // valid after that; nil if the program reaps all its children itself
 	logins *keys.AppLogins
 	logged <-chan struct{} // closed after the child's last line
 
@@ -46,15 +51,19 @@ type parent struct {
 }
 
 func (p Program) runInChild(ctx context.Context) error {
+	timing, err := program.NewTiming(p.Lease, p.Grace, program.InChild)
+	if err != nil {
+		return err
+	}
 	par, err := p.startChild()
 	if err != nil {
 		return fmt.Errorf("%w: %w", errNoChild, err)
 	}
 	messages := json.NewDecoder(par.socket)
-	err, inTime := async.Within(ctx, helloMax, func() error { return messages.Decode(new(toProgram)) })
-	if err != nil || !inTime {
-		return fmt.Errorf("%w: the child has not reached regent's code (%s). The init function of another package may fail when it runs twice", errNoChild, par.end())
+	if err := par.awaitHello(ctx, messages); err != nil {
+		return fmt.Errorf("%w: %w", errNoChild, err)
 	}
+	passOn(par.trail)
 	par.send(toNode{Settings: &p.Settings})
 	stopSignals := async.Start(context.Background(), func(alive context.Context) {
 		for async.Sleep(alive, aliveEvery) {
@@ -62,7 +71,12 @@ func (p Program) runInChild(ctx context.Context) error {
 		}
 	})
 	defer stopSignals()
-	defer context.AfterFunc(ctx, func() { par.send(toNode{Stop: true}) })()
+	defer context.AfterFunc(ctx, func() {
+		par.send(toNode{Stop: true})
+		if !async.ReceiveWithin(context.Background(), par.ended, timing.StopTimeout()+stopMargin) {
+			_ = par.child.Kill()
+		}
+	})()
 
 	why := par.obey(messages)
 	state := par.end()
@@ -72,8 +86,22 @@ func (p Program) runInChild(ctx context.Context) error {
 	return errors.New(why)
 }
 
+// awaitHello ends the child if it returns an error.
+func (par *parent) awaitHello(ctx context.Context, messages *json.Decoder) error {
+	var hello toProgram
+	err, inTime := async.Within(ctx, helloMax, func() error { return messages.Decode(&hello) })
+	switch {
+	case err != nil || !inTime:
+		return fmt.Errorf("the child has ended early (%s). The init function of another package may fail when it runs twice, or the system may forbid ptrace", par.end())
+	case hello.Ended != "":
+		par.end()
+		return errors.New(hello.Ended)
+	}
+	return nil
+}
+
 func (p Program) startChild() (*parent, error) {
-	if err := firstprocess.CheckRepeatable(); err != nil {
+	if err := errors.Join(firstprocess.Check(), firstprocess.CheckRepeatable()); err != nil {
 		return nil, err
 	}
 	logins, err := p.newLogins()
@@ -95,22 +123,40 @@ func (p Program) startChild() (*parent, error) {
 		copyLog(p.Log, log)
 		_ = log.Close()
 	})
-	var nodesEnd *os.File
+	var nodesEnd, nodesTrail *os.File
+	if nodesTrail, par.trail, err = os.Pipe(); err != nil {
+		return nil, err
+	}
+	defer func() { _ = nodesTrail.Close() }()
 	if par.leash, nodesEnd, err = newLeash(); err != nil {
+		_ = par.trail.Close()
 		return nil, err
 	}
 	defer func() { _ = nodesEnd.Close() }()
 
 	// The init functions of other packages may need the environment.
 	env := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, samehost.ParentVariable+"=") })
-	files := []*os.File{null, null, null, nodesEnd, nodesLog, os.Stderr}
+	files := []*os.File{null, null, null, nodesTrail, nodesLog, os.Stderr}
 	par.child, _, par.socket, err = samehost.Reexec(childName, os.ProcAttr{Env: env, Files: files, Sys: &syscall.SysProcAttr{}})
 	if err != nil {
+		_ = par.trail.Close()
 		par.leash.close()
 		return nil, err
 	}
+	par.ended = async.Go(par.awaitChild)
 	allowHold(par.child.Pid)
+	if err := sendLeash(par.socket, nodesEnd); err != nil {
+		return nil, fmt.Errorf("%w (%s)", err, par.end())
+	}
 	return par, nil
+}
+
+// awaitChild also ends the reading of the socket. A process that an init function has started may keep the other end open.
+func (par *parent) awaitChild() {
+	par.state, _ = par.child.Wait()
+	if raw, err := par.socket.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) { _ = syscall.Shutdown(int(fd), syscall.SHUT_RD) })
+	}
 }
 
 func (p Program) newLogins() (*keys.AppLogins, error) {
@@ -125,14 +171,25 @@ func (p Program) newLogins() (*keys.AppLogins, error) {
 	return &keys.AppLogins{Authority: cred.NewCurrentAuthority(authority)}, nil
 }
 
-// end makes sure that the child is gone, and says how it has ended. If a function still runs, the leash ends the program here.
+// end makes sure that the child is gone, and says how it has ended. If a function still runs, the program ends here.
 func (par *parent) end() string {
 	_ = par.child.Kill()
-	state, _ := par.child.Wait() // fails if the program reaps all its children itself
-	_ = par.socket.Close()       // not earlier: the node takes that for the end of all functions
+	<-par.ended
+	par.dieIfAnyRuns()
+	_ = par.socket.Close() // not earlier: the node takes that for the end of all functions
+	_ = par.trail.Close()
 	par.leash.close()
 	async.ReceiveWithin(context.Background(), par.logged, lastLogMax)
-	return state.String()
+	return par.state.String()
+}
+
+// dieIfAnyRuns does what the leash does, so that a fault of the leash can't leave a function without a node.
+func (par *parent) dieIfAnyRuns() {
+	par.mu.Lock()
+	defer par.mu.Unlock()
+	if len(par.calls) > 0 {
+		_ = syscall.Kill(os.Getpid(), syscall.SIGKILL)
+	}
 }
 
 func (par *parent) send(m toNode) {

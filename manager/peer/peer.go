@@ -7,7 +7,7 @@
 //     program still. The rules for frozen apps then let it go on, or kill it: see standin_linux.go and hold_linux.go.
 //   - If the node dies, or its kernel timer kills it, the kernel kills a program whose function runs: see leash_linux.go.
 //
-// Where no child can start, the node runs inside the program, and has a longer lease.
+// Where no child can start, or may hold the program, the node runs inside the program, and has a longer lease.
 package peer
 
 import (

@@ -76,7 +76,7 @@ func (s *standIn) begin(ctx context.Context) *call {
 		return nil
 	}
 	if s.canceled {
-		s.log.Info("the function is called again, because no other peer has taken it")
+		go s.log.Info("the function is called again, because no other peer has taken it") // the program's logger may block
 	}
 	s.call, s.canceled = s.functions.begin(s.start), false
 	return s.call

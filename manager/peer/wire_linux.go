@@ -17,7 +17,7 @@ const childName = "regent-peer"
 
 // The files of the child. Its standard files lead nowhere, so the init functions of other packages print nothing twice.
 const (
-	leashFD  = samehost.SocketFD + 1
+	trailFD  = samehost.SocketFD + 1
 	logFD    = samehost.SocketFD + 2
 	stderrFD = samehost.SocketFD + 3
 )
@@ -39,7 +39,7 @@ type returned struct {
 	Error  string
 }
 
-// toProgram is a message from the node. The first one is empty.
+// toProgram is a message from the node. The first one is empty, unless the node can't begin.
 type toProgram struct {
 	View   *View
 	Begin  *beginning

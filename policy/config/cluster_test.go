@@ -263,7 +263,9 @@ func TestWhichLeaseIsShort(t *testing.T) {
 		{"lease: 1s\napps: {a: {cleanup: [x]}}", false, 0, 0},
 		{"lease: 1s\nwatchdog: /dev/watchdog", false, 14 * s, 12 * s},
 		{"lease: 5s", true, 20 * s, 5 * s},
-		{"lease: 4s", true, 0, 0},
+		{"lease: 2s", true, 0, 0},
+		{"", true, 20 * s, 3 * s},
+		{"kv_outage: 10s", true, 20 * s, 0},
 		{"lease: 19s", true, 19 * s, 0},
 	} {
 		l, err := yamlConfig(t, tt.text).Timing(tt.external)

@@ -148,7 +148,7 @@ const comparedAppsMax = 100
 // entry "apps.APP" for each app that has a command. Its addresses have an entry of their own, because they must be the same.
 // A client node needs no timing and no ports in its files.
 func (p *Printer) Compared(c *Config, self node.Name, lease policy.Lease) Settings {
-	if lease.ShortIsDefault { // the same file gives a node of 0.6.0, or one with apps in Go, only the long lease
+	if lease.ShortIsDefault || lease.FarPulses && c.Lease == shortestExternal { // the same file gives a node of 0.6.0, or one with apps in Go, only the long lease
 		lease.Short = 0
 	}
 	s := Settings{"lease": (cmp.Or(lease.Short, lease.TTL) - lease.Reset).String(), "kv_outage": lease.KVOutage.String(), "ports": inline(c.portKeys()).print()}

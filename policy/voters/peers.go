@@ -19,7 +19,7 @@ func CountFor(peers int) int {
 	return 1
 }
 
-// ForPeers returns the voters that this node should ask for, or nil. It may ask once all these peers run with the same list.
+// ForPeers returns the voters that this node should ask for, or nil. It may ask once AllAgree.
 // A voter that is listed stays if it can, so an operator's choice and an automatic replacement last.
 // Only one present voter asks, so two versions of the program don't undo each other's changes.
 func (r Roster) ForPeers(self node.Name, peers []node.Name) []node.Name {
@@ -32,4 +32,22 @@ func (r Roster) ForPeers(self node.Name, peers []node.Name) []node.Name {
 	want := slices.Concat(kept, without(peers, kept))[:count]
 	slices.Sort(want)
 	return want
+}
+
+// PeerList is the answer of a peer or a voter to the question for its sorted list.
+type PeerList struct {
+	Of    node.Name
+	IsUp  bool
+	Peers []node.Name // nil: it has none, like an arbiter or a program of 0.6.0
+}
+
+// AllAgree reports whether each peer runs with this sorted list, and each voter outside it is down.
+// So one peer with a wrong list can't take the votes from the others.
+func AllAgree(peers []node.Name, answers []PeerList) bool {
+	return !slices.ContainsFunc(answers, func(a PeerList) bool {
+		if slices.Contains(peers, a.Of) {
+			return !slices.Equal(a.Peers, peers)
+		}
+		return a.IsUp
+	})
 }

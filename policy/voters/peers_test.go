@@ -32,3 +32,23 @@ func TestTheVotersFollowThePeers(t *testing.T) {
 		}
 	}
 }
+
+func TestOnePeerCanNotTakeTheVotesFromTheOthers(t *testing.T) {
+	a, all := []node.Name{"a@h"}, []node.Name{"a@h", "b@h", "c@h"}
+	for why, c := range map[string]struct {
+		peers []node.Name
+		other PeerList
+		want  bool
+	}{
+		"it has the same list":         {all, PeerList{"b@h", true, all}, true},
+		"it has another list":          {all, PeerList{"b@h", true, all[1:]}, false},
+		"it is listed, and down":       {all, PeerList{Of: "b@h"}, false},
+		"it is not listed, but runs":   {a, PeerList{"b@h", true, all}, false},
+		"it is an arbiter":             {a, PeerList{Of: "b@h", IsUp: true}, false},
+		"it is not listed, and is off": {a, PeerList{Of: "b@h"}, true},
+	} {
+		if got := AllAgree(c.peers, []PeerList{{"a@h", true, c.peers}, c.other}); got != c.want {
+			t.Errorf("%s: got %t", why, got)
+		}
+	}
+}

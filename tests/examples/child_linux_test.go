@@ -5,6 +5,7 @@ package examples
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"slices"
 	"strings"
 	"syscall"
@@ -68,14 +69,20 @@ func (k *tickers) awaitWell() {
 	k.await("all is well", "status", "--check")
 }
 
-// signalNode signals the child of a program.
+// childOf returns the child of a program that has this name.
+func (k *tickers) childOf(i int, name string) int {
+	k.t.Helper()
+	children := procinfo.Children(k.programs[i].Cmd.Process.Pid)
+	at := slices.IndexFunc(children, func(pid int) bool { return procinfo.Name(pid) == name })
+	if at < 0 {
+		k.t.Fatalf("%s is not among the children %v", name, children)
+	}
+	return children[at]
+}
+
 func (k *tickers) signalNode(i int, s syscall.Signal) {
 	k.t.Helper()
-	family := procinfo.Descendants(k.programs[i].Cmd.Process.Pid, 3)
-	if len(family) != 2 {
-		k.t.Fatalf("the program and its children are %v", family)
-	}
-	rig.Check(k.t, syscall.Kill(family[1], s))
+	rig.Check(k.t, syscall.Kill(k.childOf(i, "Regent-peer"), s))
 }
 
 // cutOffFirst takes the quorum away until heal() is called.
@@ -88,9 +95,11 @@ func (k *tickers) cutOffFirst() (heal func()) {
 	}
 }
 
-func (k *tickers) isHeld(i int) bool {
-	stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", k.programs[i].Cmd.Process.Pid))
-	return strings.Contains(string(stat), ") t ")
+func (k *tickers) isHeld(i int) bool { return hasState(k.programs[i].Cmd.Process.Pid, "t") }
+
+func hasState(pid int, letter string) bool {
+	stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	return strings.Contains(string(stat), ") "+letter+" ")
 }
 
 func (k *tickers) awaitCalls(i, count int) {
@@ -261,4 +270,72 @@ func TestTheVotersFollowThePeers(t *testing.T) {
 	k.programs[0].Kill()
 	k.awaitCalls(1, 1)
 	k.checkOrder()
+}
+
+func TestAProcessOfAnInitFunctionDoesNotKeepTheProgramAlive(t *testing.T) {
+	k := newTickers(t, "AGENT=100", "LEASE=20s")
+	k.start(0, 1)
+	k.awaitCalls(0, 1)
+	for _, pid := range procinfo.Descendants(k.programs[0].Cmd.Process.Pid, 9) {
+		if procinfo.Name(pid) == "sleep" {
+			t.Cleanup(func() { _ = syscall.Kill(pid, syscall.SIGKILL) })
+		}
+	}
+	program := k.programs[0].Cmd.Process.Pid
+	k.programs[0].Signal(syscall.SIGSTOP) // so only the kernel can end it
+	wait.For(t, "the program stands still", func() bool { return hasState(program, "T") })
+	k.signalNode(0, syscall.SIGKILL)
+	wait.For(t, "the program ends", func() bool { return !hasState(program, "T") })
+}
+
+func TestASubprocessStandsStillWithItsProgram(t *testing.T) {
+	k := newTickers(t, "LINGER=4s", "WORKER=100")
+	k.startAll()
+	k.awaitCalls(0, 1)
+	worker := k.childOf(0, "sleep")
+	t.Cleanup(func() { _ = syscall.Kill(worker, syscall.SIGKILL) })
+	k.cutOffFirst()
+	wait.For(t, "the subprocess stands still", func() bool { return hasState(worker, "T") })
+	k.programs[0].Signal(syscall.SIGKILL)
+	wait.For(t, "the subprocess ends", func() bool { return !hasState(worker, "T") && !hasState(worker, "S") })
+}
+
+func TestACrashThatLeavesASubprocessNeedsTheLease(t *testing.T) {
+	k := newTickers(t)
+	k.env = []string{"WORKER=100"}
+	k.start(0, 3)
+	k.env = nil
+	k.start(1, 3)
+	k.start(2, 3)
+	k.awaitWell()
+	k.awaitCalls(0, 1)
+	worker := k.childOf(0, "sleep")
+	t.Cleanup(func() { _ = syscall.Kill(worker, syscall.SIGKILL) })
+	k.programs[0].Signal(syscall.SIGKILL)
+	k.awaitCalls(1, 1)
+	if events := k.regent("events").Out; strings.Contains(events, "node_left") {
+		t.Errorf("the node has closed its session:\n%s", events)
+	}
+}
+
+func TestAStandbyThatStandsStillLeavesAndReturns(t *testing.T) {
+	rig.Slow(t)
+	k := newTickers(t)
+	k.startAll()
+	k.programs[1].Signal(syscall.SIGSTOP)
+	k.await("its program stands still", "events")
+	k.programs[1].Signal(syscall.SIGCONT)
+	k.awaitWell()
+	k.programs[0].Terminate()
+	k.awaitCalls(1, 1)
+}
+
+func TestTheNodeStaysInAProgramThatItCouldNotHold(t *testing.T) {
+	if _, err := exec.LookPath("strace"); err != nil {
+		t.Skip("SKIPPED: strace is missing")
+	}
+	k := newTickers(t)
+	k.start(0, 1, "strace", "--daemonize", "--quiet=all", "--trace=none", "--signal=none") // a process has only one tracer
+	k.programs[0].Says("the node runs inside this program", "ptrace")
+	k.awaitCalls(0, 1)
 }

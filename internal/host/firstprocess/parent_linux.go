@@ -62,6 +62,9 @@ func CheckRepeatable() error {
 // The init functions of a plugin run inside plugin.Open.
 var isInPlugin = bytes.Contains(debug.Stack(), []byte("\nplugin.open("))
 
+// NodeName is what ps calls the node of a Go program.
+const NodeName = "Regent-peer"
+
 // OrphanMax is how long the node of a Go program may live after that program, to tell the other nodes of its end.
 const OrphanMax = 3 * time.Second
 
@@ -70,7 +73,7 @@ func awaitNodes() {
 	giveUp := time.Now().Add(OrphanMax)
 	pids, _ := procinfo.All()
 	for _, pid := range pids {
-		if procinfo.Name(pid) != "Regent-peer" {
+		if procinfo.Name(pid) != NodeName {
 			continue
 		}
 		for time.Now().Before(giveUp) {

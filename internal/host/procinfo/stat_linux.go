@@ -64,11 +64,19 @@ func parseStat(s string) (Stat, error) {
 	return p, nil
 }
 
+// CheckNamespace returns an error if /proc has other process IDs than this process uses.
+func CheckNamespace() error {
+	if self, _ := os.Readlink("/proc/self"); self != strconv.Itoa(os.Getpid()) {
+		return errors.New("/proc belongs to another PID namespace")
+	}
+	return nil
+}
+
 // CheckTable returns an error unless /proc shows all processes of this PID namespace, with their true
 // start times.
 func CheckTable() error {
-	if self, _ := os.Readlink("/proc/self"); self != strconv.Itoa(os.Getpid()) {
-		return errors.New("/proc belongs to another PID namespace")
+	if err := CheckNamespace(); err != nil {
+		return err
 	}
 	if _, err := StatOf(1); err != nil {
 		return fmt.Errorf("/proc hides processes: %w", err)

@@ -1,6 +1,6 @@
 // Ticker is a program with the root package, for tests. While its function "tick" runs, it adds a line to the file $TICKS
 // every 20 ms: the time in nanoseconds, its peer, and the epoch. The function needs $LINGER to return. With $JOB it is a job.
-// SIGUSR1 starts 600 goroutines that compute for six seconds.
+// With $WORKER it also starts a process that lasts for so many seconds. SIGUSR1 starts 600 goroutines that compute for six seconds.
 package main
 
 import (
@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"os/exec"
 	"os/signal"
 	"strings"
 	"syscall"
@@ -28,6 +29,11 @@ func tick(ctx context.Context, s regent.Start) error {
 		return err
 	}
 	defer ticks.Close()
+	if seconds := os.Getenv("WORKER"); seconds != "" {
+		if err := exec.Command("sleep", seconds).Start(); err != nil {
+			return err
+		}
+	}
 	log.Printf("the function begins in epoch %d", s.Epoch)
 	defer log.Print("the function returns")
 	lingered := make(chan struct{})

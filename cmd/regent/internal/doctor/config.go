@@ -25,6 +25,10 @@ func Config(c *config.Config, self node.Name, external bool, running []config.Ad
 	l, err := c.Timing(external)
 	if err != nil {
 		checks = append(checks, failed("lease", "raise lease or lower kv_outage", "%v", err))
+	} else if l.ShortIsDefault && len(c.Nodes()) < 3 {
+		checks = append(checks, ok("lease", "%v, not %v: a short lease needs three nodes", l.TTL, l.Short))
+	} else if why := c.WhyNoShortDefault(); external && c.Lease == 0 && why != "" {
+		checks = append(checks, ok("lease", "%v, because %s", l.TTL, why))
 	} else if l.Short > 0 && len(c.Nodes()) < 3 && (external || len(running) < 3) {
 		checks = append(checks, warning("lease", "add a third node, or remove lease", "%v, not %v: a short lease needs three nodes", l.TTL, l.Short))
 	} else if l.Short > 0 {

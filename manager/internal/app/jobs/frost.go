@@ -56,6 +56,16 @@ func (f *frost) Freeze(ctx context.Context) error {
 	return nil
 }
 
+// Processes tells the node whose connections and locks could harm a successor.
+func (f *frost) Processes() []int {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.last == nil {
+		return nil
+	}
+	return f.last.Processes()
+}
+
 // Check implements run.Freezer. The run checks its own freeze.
 func (f *frost) Check() error { return nil }
 

@@ -48,7 +48,7 @@ func (s *short) from(now, acked Moment) Moment {
 // shortInterval is the time between two pulses under a short lease.
 func shortInterval(t policy.Lease) time.Duration {
 	if t.FarPulses {
-		return t.ShortFence() / 5
+		return min(t.ShortFence()/5, 550*time.Millisecond)
 	}
 	return min(t.ShortFence()/6, t.Heartbeat)
 }

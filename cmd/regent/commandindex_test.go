@@ -7,11 +7,11 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// commandIndex is the index of docs/reference.md. It has one list for each section of the help.
+// commandIndex is the index of docs/reference.md. It has one line for each section of the help.
 func commandIndex(root *cobra.Command) string {
 	var b strings.Builder
 	for _, g := range root.Groups() {
-		fmt.Fprintf(&b, "%s\n\n", g.Title)
+		var names []string
 		for _, top := range root.Commands() {
 			for _, c := range withSubcommands(top) {
 				heading := top.GroupID
@@ -19,11 +19,11 @@ func commandIndex(root *cobra.Command) string {
 					heading = c.GroupID
 				}
 				if heading == g.ID && c.Annotations[isGroup] == "" {
-					fmt.Fprintf(&b, "- `%s`: %s\n", title(c), inMarkdown(c.Short))
+					names = append(names, "`"+title(c)+"`")
 				}
 			}
 		}
-		b.WriteString("\n")
+		fmt.Fprintf(&b, "- %s %s\n", g.Title, strings.Join(names, ", "))
 	}
 	return b.String()
 }
@@ -38,5 +38,3 @@ func withSubcommands(c *cobra.Command) []*cobra.Command {
 	}
 	return all
 }
-
-var inMarkdown = strings.NewReplacer("|", `\|`, "*", `\*`, "<", `\<`, "~", `\~`, "$", `\$`).Replace

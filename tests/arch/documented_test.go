@@ -367,7 +367,7 @@ func TestCommandsDocumented(t *testing.T) {
 	typed := map[string]bool{"regent": true}
 	_, index, _ := strings.Cut(read(t, reference), "<!-- generated: commands -->")
 	index, _, _ = strings.Cut(index, "<!-- end: commands -->")
-	for _, m := range regexp.MustCompile("(?m)^- `([a-z]+)(?: ([a-z]+))?`:").FindAllStringSubmatch(index, -1) {
+	for _, m := range regexp.MustCompile("`([a-z]+)(?: ([a-z]+))?`").FindAllStringSubmatch(index, -1) {
 		typed[m[1]], typed[m[2]] = true, true
 	}
 	command := regexp.MustCompile(`(?m)(?:^\s*(?:\$ )?|[^a-zA-Z0-9_/ -]|&& )regent ([a-z]+)\b(?: ([a-z]+)\b)?`)

@@ -71,7 +71,7 @@ func (c *Config) keys() []key {
 		{"permissions", permissions(&c.Permissions),
 			"With `false`, this node doesn't run the app."},
 		{"net_ticktime", seconds(&c.NetTicktime),
-			"For [messages](embed.md#how-do-nodes-send-messages): a node disconnects after this much silence."},
+			"For messages: a node disconnects after this much silence."},
 		{"nats", externalNATS(c), ""},
 		{"hosts", hosts(&c.Hosts),
 			"A machine's address. If a voter's changes, restart the nodes."},
@@ -157,7 +157,7 @@ type Foreign struct{ File, Server, Cluster string }
 
 func (f *Foreign) keys() []key {
 	return []key{
-		{"file", text(&f.File, "a cookie file").before(warnAboutExpansion), "The cookie file for [messages](embed.md#how-do-nodes-send-messages) to a node of another cluster."},
+		{"file", text(&f.File, "a cookie file").before(warnAboutExpansion), "The cookie file for messages to a node of another cluster."},
 		{"server", text(&f.Server, "the URL of a NATS server"), "That cluster's URLs, separated by commas."},
 		{"cluster", text(&f.Cluster, "the name of a cluster"), "Its name, if it differs."},
 	}
@@ -263,7 +263,7 @@ func (a *App) keys() []key {
 		{"user", text(&a.User, "a user").before(warnAboutUser), "Runs the command as [another user](#another-user)."},
 		{"group", text(&a.Group, "a group").before(warnAboutExpansion), "By default, the group of `user`."},
 		{"limits", block([]key{
-			{"memory", byteCount(&a.Limits.Memory, 8<<20), "A command is killed if it needs more [memory](apps.md#how-do-i-limit-an-app), such as `512M`."},
+			{"memory", byteCount(&a.Limits.Memory, 8<<20), "A command is killed if it needs more memory, such as `512M`."},
 			{"cpu", processors(&a.Limits.CPU), "A command's processors, such as `0.5`."},
 			{"files", optionalInteger(&a.Limits.Files, 16, 1<<30), "Open files for each process."},
 			{"tasks", optionalInteger(&a.Limits.Tasks, 1, 1<<22), "A command's processes and threads."},
@@ -288,9 +288,9 @@ func (a *App) keys() []key {
 			{"within", duration(&a.Restart.Within, time.Millisecond), "The working time in which restarts count. `auto` is 5 s."},
 			{"backoff", duration(&a.Restart.Backoff, 0), "The first wait, which then doubles. `auto` is 200 ms."},
 		}), ""},
-		{"after", otherApps(a, &a.After), "The app [starts only when these apps run](apps.md#when-may-an-app-with-after-start), on any node."},
+		{"after", otherApps(a, &a.After), "The app starts, or fails over, only while these apps are ready on any node. It keeps running if they stop."},
 		{"logs", inline([]key{
-			{"size", byteCount(&a.Logs.Size, 1<<10), "The size of one [log file](apps.md#where-is-an-apps-output)."},
+			{"size", byteCount(&a.Logs.Size, 1<<10), "The size of one log file."},
 			{"files", integer(&a.Logs.Files, 1, 100), "How many log files a node keeps."},
 		}), ""},
 		{"included_applications", includedApps(a),
@@ -315,7 +315,7 @@ func (a *App) specKeys() []key {
 		{"start_phases", startPhases(&a.StartPhases), "[As in Erlang](erlang.md#start-types-and-phases). Each is `NAME` or `{NAME: ARGS}`."},
 		{"schedule", schedule(a), ""},
 		{"with", otherApps(a, &a.With), "The app runs [on the same node](apps.md#how-do-i-keep-apps-together) as these apps, and only while they run."},
-		{"beside", otherApps(a, &a.Beside), "The app runs [on the same node](apps.md#how-do-i-keep-apps-together) as these apps, but does not need them."},
+		{"beside", otherApps(a, &a.Beside), "Like `with`, but the app does not need these apps."},
 	}
 }
 

@@ -1,7 +1,7 @@
 # The commands for work on regent. .ci/run uses them, too. "make help" lists each target that has a remark after two #.
 
 .DEFAULT_GOAL := build
-.PHONY: help vuln build package packer installation copies recipes rsyncs compose-5 compose-containerd demo demo-fast compile-tests test test-packages test-stories system privileged as-user external oldest-server newest-servers voter-server screens pictures freeze scripted-night upgrade upgrade-last long race lint model sim sim-large teeth conformance fuzz bench bench-run bench-units bench-copies bench-quick chaos chaos-short chaos-address chaos-leases chaos-pauses chaos-jobs chaos-run examples soak soak-calm vm night clean
+.PHONY: help vuln build package install packer installation copies recipes rsyncs compose-5 compose-containerd demo demo-fast compile-tests test test-packages test-stories system privileged as-user external oldest-server newest-servers voter-server screens pictures freeze scripted-night upgrade upgrade-last long race lint model sim sim-large teeth conformance fuzz bench bench-run bench-units bench-copies bench-quick chaos chaos-short chaos-address chaos-leases chaos-pauses chaos-jobs chaos-run examples soak soak-calm vm night clean
 
 # The version is in cmd/regent/version.go. Go adds the commit. If git refuses to read this
 # directory, that step would fail the build. BUILDVCS then turns it off.
@@ -10,7 +10,7 @@ BUILDVCS := $(if $(shell git rev-parse HEAD 2>/dev/null),auto,false)
 
 # With the same flags for the program and its tests nothing is compiled twice, not even in another
 # clone.
-export GOFLAGS := -trimpath $(shell go env GOFLAGS)
+export GOFLAGS := -trimpath $(shell go env GOFLAGS 2>/dev/null)
 
 DAILY = build test lint system demo
 # $(call REMARKS,PATTERN) prints the targets whose names match, with their remarks.
@@ -36,6 +36,12 @@ package: packer ## deb, rpm, tar.gz, a container image and their checksums, in b
 		bin/packer -binary bin/$$arch/regent -arch $$arch -version '$(VERSION)' -out bin/packages || exit 1; \
 	done
 	cd bin/packages && sha256sum regent_* >SHA256SUMS
+
+# Run it without sudo. It calls sudo itself, for the last step only.
+install: ## builds the packages for this machine's processor, and installs the deb or the rpm
+	@packaging/install.sh check
+	@$(MAKE) --no-print-directory package ARCHS=$$(go env GOHOSTARCH)
+	@packaging/install.sh bin/packages/regent_linux_$$(go env GOHOSTARCH)
 
 packer:
 	go -C packaging build -buildvcs=false -o ../bin/packer .

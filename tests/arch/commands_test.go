@@ -46,6 +46,7 @@ var ranBy = map[string]string{
 
 // notRun are commands that no test runs, with the reasons.
 var notRun = map[string]string{
+	"make install":      "it would change the machine of CI; TestFirstCluster runs it on a test machine",
 	"make sim":          "a soak of any length; the same lives are lived by make test",
 	"make sim-large":    "takes many minutes; make test runs a smaller cluster",
 	"make bench":        "needs a quiet machine",

@@ -32,23 +32,29 @@ socketserver.TCPServer(("127.0.0.1", 8999), Release).serve_forever()
 EOF
 systemd-run --unit release --working-directory /srv/release python3 serve.py`
 
-// download follows the page's first step. Each machine first gets a damaged package, which it must not install.
+// forRPM changes a block as the first step of docs/install.md says.
+func forRPM(t *testing.T, script string) string {
+	t.Helper()
+	contains(t, read(t, "docs/install.md"), "write `.rpm` for `.deb`, and `rpm -U --nosignature` for `dpkg -i`")
+	return strings.NewReplacer(".deb", ".rpm", "dpkg -i", "rpm -U --nosignature").Replace(script)
+}
+
+// download follows "How do I download a release?", with the rpm on b. Each machine first gets a damaged package, which it must not install.
 func (p *page) download(t *testing.T) {
 	t.Helper()
-	section := strings.NewReplacer("https://github.com", "http://127.0.0.1:8999", "amd64", runtime.GOARCH).Replace(p.sections[0])
-	p.sections = p.sections[1:]
-	for _, b := range block.FindAllStringSubmatch(section, -1) {
-		for name := range strings.FieldsSeq(b[1]) {
-			m := p.machines[name]
-			m.asRoot(t, serveRelease)
-			m.awaits(t, "curl -fsS http://127.0.0.1:8999/files/SHA256SUMS", "regent_linux_")
-			m.asRoot(t, "truncate -s +1 /srv/release/files/*.deb /srv/release/files/*.rpm")
-			m.fails(t, "set +e\n"+b[3], "did NOT match") // a reader's shell goes on after an error
-			m.fails(t, "ls /usr/bin/regent", "No such file")
-			m.asRoot(t, "cp /src/bin/packages/* /srv/release/files")
-			contains(t, m.run(t, b[3]), ": OK")
-			m.asRoot(t, "systemctl stop release; rm -r /srv/release")
-		}
+	const heading = "How do I download a release?"
+	lines := p.from(t, "docs/unattended.md", heading).take(t, heading, 1)[0]
+	lines = strings.NewReplacer("https://github.com", "http://127.0.0.1:8999", "amd64", runtime.GOARCH).Replace(lines)
+	for name, script := range map[string]string{"a": lines, "b": forRPM(t, lines), "c": lines} {
+		m := p.machines[name]
+		m.asRoot(t, serveRelease)
+		m.awaits(t, "curl -fsS http://127.0.0.1:8999/files/SHA256SUMS", "regent_linux_")
+		m.asRoot(t, "truncate -s +1 /srv/release/files/*.deb /srv/release/files/*.rpm")
+		m.fails(t, "set +e\n"+script, "did NOT match") // a reader's shell goes on after an error
+		m.fails(t, "ls /usr/bin/regent", "No such file")
+		m.asRoot(t, "cp /src/bin/packages/* /srv/release/files")
+		contains(t, m.run(t, script), ": OK")
+		m.asRoot(t, "systemctl stop release; rm -r /srv/release")
 	}
 }
 
@@ -98,10 +104,11 @@ func (p *page) take(t *testing.T, heading string, n int) (texts []string) {
 // TestFirstCluster follows docs/install.md from its first line to its last.
 func TestFirstCluster(t *testing.T) {
 	t.Parallel()
+	lendGo(t)
 	c, p := bareMachines(t)
 	p = p.from(t, "docs/install.md", "1. Install the program")
 	p.sections = slices.DeleteFunc(p.sections, func(s string) bool { return strings.HasPrefix(s, "What if I have only two machines?") }) // see TestTwoMachines
-	p.download(t)
+	p.installFromClone(t)
 	p.follow(t, "3. Write the configuration")
 	contains(t, p.follow(t, "4. Start the first machine"), "no quorum")
 	contains(t, p.follow(t, "5. Invite the others"), "quorum ok")

@@ -119,7 +119,7 @@ func TestInstall(t *testing.T) {
 	const first, other = "docs/install.md", "docs/unattended.md"
 	maintenance := p.from(t, "docs/maintenance.md", "Add a machine")
 
-	p.from(t, first, "1. Install the program").download(t)
+	p.download(t)
 	for _, m := range []*machine{a, b, c} {
 		m.fails(t, "sudo systemctl is-active regent", "inactive")
 		m.asRoot(t, "install -m 644 /src/bin/packages/*_"+runtime.GOARCH+".image.tar .") // for the examples
@@ -217,10 +217,15 @@ func TestInstall(t *testing.T) {
 	b.awaits(t, "sudo regent status --check", "all is well")
 	equal(t, "the app after the cookie was replaced", a.run(t, appProcess), before)
 
-	at(other, "How do I remove regent?", func(m *machine) {
+	removed := func(m *machine) {
 		m.fails(t, "busybox pidof regent sleep", "")
 		equal(t, "files that are left", m.run(t, "sudo find /usr/bin /etc/systemd /usr/lib/systemd /run -name 'regent*'"), "")
-	})
+	}
+	at(other, "How do I remove regent?", removed)
+	const removeRPM = "sudo rpm -e regent"
+	contains(t, read(t, other), removeRPM)
+	b.run(t, removeRPM)
+	removed(b)
 }
 
 // TestDefaultConfiguration: the service starts without any setup, and a start that fails says so.

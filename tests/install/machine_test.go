@@ -186,7 +186,11 @@ func (m *machine) try(script string, input ...string) (string, error) {
 }
 
 func (m *machine) tryAs(user, script string, input ...string) (string, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), wait.Patience)
+	return m.tryFor(wait.Patience, user, script, input...)
+}
+
+func (m *machine) tryFor(limit time.Duration, user, script string, input ...string) (string, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "nsenter", "--all", "--target", m.pid,
 		"setpriv", "--reuid="+user, "--regid="+user, "--init-groups", "--reset-env", "sh", "-ec", "cd /home/tester\n"+script)

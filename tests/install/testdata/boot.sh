@@ -24,6 +24,12 @@ if [ -d "$scratch/../shared" ]; then # stands for a file server of the test's ma
 	mkdir shared
 	mount --bind "$scratch/../shared" shared
 fi
+for link in "$scratch"/../lent/*; do # directories of the real machine; changes to them go to memory too
+	[ -d "$link" ] || continue
+	dir=lent/${link##*/}
+	mkdir -p "$dir" "../upper-$dir" "../work-$dir"
+	mount -t overlay none -o "lowerdir=$link/,upperdir=../upper-$dir,workdir=../work-$dir" "$dir"
+done
 pivot_root . old
 umount -l /old
 

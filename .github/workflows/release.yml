@@ -19,6 +19,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+          fetch-depth: 0 # the last step needs all tags
       - uses: actions/setup-go@v6
         with:
           go-version: "1.26"
@@ -48,7 +49,13 @@ jobs:
           GH_TOKEN: ${{ github.token }}
         run: |
           flags=(--verify-tag --title "regent ${TAG#v}" --notes-file bin/notes.md)
+          # Only the highest version is the latest release. Otherwise a fix for an older version would take its place.
+          highest=$(git tag --list 'v[0-9]*' --sort=version:refname | sed '/-/d' | tail -n 1)
           if [[ $TAG == *-* ]]; then
-            flags+=(--prerelease)
+            flags+=(--prerelease --latest=false)
+          elif [[ $TAG == "$highest" ]]; then
+            flags+=(--latest)
+          else
+            flags+=(--latest=false)
           fi
           gh release create "$TAG" "${flags[@]}" bin/packages/*

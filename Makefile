@@ -248,7 +248,7 @@ fuzz: ## runs every fuzz target for FUZZTIME
 # These need a quiet machine, and Debian's erlang-base, etcd-server and etcd-client. The first two also
 # need kube-apiserver, for example from conda-forge's kubernetes-server.
 RUNS ?= 12
-bench: ## measures regent, Erlang and etcd, and writes the tables of docs/measurements.md and docs/dev/benchmarks.md
+bench: ## measures regent, Erlang and etcd, and writes the tables of docs/measurements.md and tests/bench/results.md
 	go test ./tests/bench -v -count=1 -timeout 50m -runs=$(RUNS) -write $(BENCHFLAGS)
 	$(if $(findstring -run,$(BENCHFLAGS)),,$(MAKE) bench-units bench-copies)
 
@@ -275,7 +275,7 @@ bench-run: ## only the tables about regent run; takes three minutes
 bench-quick: ## fails if regent has become much slower than the tables of bench say
 	go test ./tests/bench -v -count=1 -timeout 20m -runs=5 -quick -run TestRatios
 
-# Needs root, ip and nft. CHAOSFLAGS: -write updates the tables in docs/measurements.md and docs/dev/faults.md,
+# Needs root, ip and nft. CHAOSFLAGS: -write updates the tables in docs/measurements.md and tests/chaos/results.md,
 # -row=A,B* runs only some rows, -story prints what happened, -commit=REV or -regent=/PATH tests another program.
 chaos: ## breaks real clusters in many ways and checks what happens; needs root
 	go test ./tests/chaos/... -count=1

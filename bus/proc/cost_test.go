@@ -9,7 +9,7 @@ import (
 	"github.com/regent/regent/tests/kit/bubble"
 )
 
-// This test guards the figures about messages in docs/dev/benchmarks.md by counts that are the same on every machine.
+// This test guards the figures about messages in tests/bench/results.md by counts that are the same on every machine.
 // The counts include both nodes, and one allocation of the transport for each frame.
 func TestCostOfAMessage(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {

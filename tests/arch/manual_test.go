@@ -20,32 +20,37 @@ func TestREADMELeadsToEveryPage(t *testing.T) {
 	}
 }
 
-// An operator never needs docs/dev. Only the row for developers in the README's table leads there.
+// isForDevelopers reports whether a path is in docs/dev, or is a page of results that a test writes.
+func isForDevelopers(name string) bool {
+	isResults, _ := path.Match("tests/*/results.md*", name) // a link may end with an anchor
+	return isResults || strings.HasPrefix(name+"/", "docs/dev/")
+}
+
+// An operator never needs the pages for developers. Only the row for developers in the README's table leads there.
 func TestManualSendsNobodyToTheDevelopersPages(t *testing.T) {
 	pages := 0
 	if err := walk(".md", func(name string, src []byte) error {
-		if path.Dir(name) == "docs/dev" || name == "CONTRIBUTING.md" {
+		if isForDevelopers(name) || name == "CONTRIBUTING.md" {
 			return nil
 		}
 		pages++
 		for line := range strings.Lines(string(src)) {
 			if leadsToDev(name, line) && (name != "README.md" || !strings.HasPrefix(line, "| developers |")) {
-				t.Errorf("%s leads to docs/dev; move what an operator needs to a guide, or to docs/limits.md:\n%s", name, line)
+				t.Errorf("%s leads to a page for developers; move what an operator needs to a guide, or to docs/limits.md:\n%s", name, line)
 			}
 		}
 		return nil
 	}); err != nil {
 		t.Fatal(err)
 	}
-	if pages < 30 || !leadsToDev("docs/apps.md", "[more](dev/semantics.md#start)") {
+	if pages < 30 || !leadsToDev("docs/apps.md", "[more](dev/semantics.md#start)") || !leadsToDev("docs/apps.md", "[more](../tests/bench/results.md#start)") {
 		t.Errorf("read %d pages, or missed a link: the test looks for the wrong thing", pages)
 	}
 }
 
 func leadsToDev(page, line string) bool {
 	for _, m := range link.FindAllStringSubmatch(line, -1) {
-		target := path.Join(path.Dir(page), m[1])
-		if strings.HasPrefix(target+"/", "docs/dev/") {
+		if isForDevelopers(path.Join(path.Dir(page), m[1])) {
 			return true
 		}
 	}
@@ -73,7 +78,7 @@ func TestNamedPagesExist(t *testing.T) {
 	if err := walk(".md", func(name string, _ []byte) error { pages[name] = true; return nil }); err != nil {
 		t.Fatal(err)
 	}
-	named := regexp.MustCompile(`docs/[\w/-]+\.md`)
+	named := regexp.MustCompile(`(docs|tests)/[\w/-]+\.md`)
 	if err := walk("", func(name string, src []byte) error {
 		if path.Dir(name) == "tests/arch" {
 			return nil

@@ -22,7 +22,7 @@ import (
 var (
 	runs  = flag.Int("runs", 0, "measure so many failovers of each kind, and other things a few times")
 	write = flag.Bool("write", false, "write the tables into the docs")
-	quick = flag.Bool("quick", false, "only compare the ratios with those in docs/dev/benchmarks.md")
+	quick = flag.Bool("quick", false, "only compare the ratios with those in tests/bench/results.md")
 )
 
 func measures(t *testing.T) {
@@ -147,7 +147,7 @@ func (b *lab) worseRatios(s suite, n int, recorded map[string]string) map[string
 		}
 		was, err := strconv.ParseFloat(recorded[c.what], 64)
 		if err != nil {
-			b.t.Fatalf("docs/dev/benchmarks.md has no ratio for %q. Run: make bench", c.what)
+			b.t.Fatalf("tests/bench/results.md has no ratio for %q. Run: make bench", c.what)
 		}
 		ratio := ours[i].least() / theirs[i].median()
 		b.t.Logf("%s: %v %s, %s %v: ratio %.2f at best, recorded %.2f", c.what, ours[i], c.unit, c.peer, theirs[i], ratio, was)

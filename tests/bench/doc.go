@@ -1,6 +1,6 @@
 // Package bench measures regent beside Erlang/OTP and etcd, in one run on one host.
 //
-//	make bench         writes the tables of docs/measurements.md and docs/dev/benchmarks.md
+//	make bench         writes the tables of docs/measurements.md and tests/bench/results.md
 //	make bench-run     writes only the tables about regent run
 //	make bench-quick   fails if regent has become much slower than these tables say
 //

@@ -27,7 +27,7 @@ import (
 	"github.com/regent/regent/tests/kit/wait"
 )
 
-// docs/measurements.md and docs/dev/benchmarks.md name these figures.
+// docs/measurements.md and tests/bench/results.md name these figures.
 const (
 	lockLease  = 15 * time.Second
 	frozenFor  = 25 * time.Second // every tool with a lease has a new holder by then

@@ -44,7 +44,7 @@ func (s series) String() string {
 	return fmt.Sprintf("**%s** (%s to %s, n=%d)", number(s.median()), number(s.least()), number(slices.Max(s)), len(s))
 }
 
-var pages = []string{"../../docs/measurements.md", "../../docs/dev/benchmarks.md"}
+var pages = []string{"../../docs/measurements.md", "results.md"}
 
 // table is a table in one of the pages. Two HTML comments mark its place.
 type table struct {

@@ -24,7 +24,7 @@ var (
 	examples = flag.Bool("examples", false, "test examples/redis and examples/address")
 	only     = flag.String("row", "", "run only these rows, such as cut,stall-*")
 	times    = flag.Int("times", 0, "how often each loss of a host is measured; 0: as the suite says")
-	write    = flag.Bool("write", false, "write the tables into docs/measurements.md and docs/dev/faults.md")
+	write    = flag.Bool("write", false, "write the tables into docs/measurements.md and tests/chaos/results.md")
 	keep     = flag.Bool("keep", false, "leave the directory with logs and data")
 	tell     = flag.Bool("story", false, "tell what happened although nothing is wrong")
 	soakFor  = flag.Duration("soak", 0, "break things at random for so long")

@@ -117,7 +117,7 @@ func (tab table) markdown(results []result) string {
 func cutPage(t *testing.T, mark string) (page, before, old, after string) {
 	t.Helper()
 	begin, end := "<!-- measured: "+mark+" -->\n", "<!-- end -->\n"
-	for _, page := range []string{"../../docs/measurements.md", "../../docs/dev/faults.md"} {
+	for _, page := range []string{"../../docs/measurements.md", "results.md"} {
 		text, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)

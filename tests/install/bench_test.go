@@ -22,7 +22,7 @@ import (
 
 var (
 	unitCounts  = flag.String("units", "", "measure with these numbers of units, such as 1,10,30,100")
-	writeTables = flag.Bool("write", false, "write the measured tables into docs/measurements.md and docs/dev/benchmarks.md")
+	writeTables = flag.Bool("write", false, "write the measured tables into docs/measurements.md and tests/bench/results.md")
 )
 
 const (
@@ -180,7 +180,7 @@ func publish(t *testing.T, name string, wanted int, rows [][]string, head ...str
 	begin := "<!-- measured: " + name + " -->\n"
 	page := "docs/measurements.md"
 	if !strings.Contains(read(t, page), begin) {
-		page = "docs/dev/benchmarks.md"
+		page = "tests/bench/results.md"
 	}
 	before, rest, _ := strings.Cut(read(t, page), begin)
 	_, after, found := strings.Cut(rest, end)

@@ -14,7 +14,7 @@ import (
 	"github.com/regent/regent/tests/kit/virtual"
 )
 
-// This test guards the figures about "regent run" in docs/dev/benchmarks.md by counts that are the same on every machine.
+// This test guards the figures about "regent run" in tests/bench/results.md by counts that are the same on every machine.
 // A look at the record has five requests. If a timer and an announcement come at one instant, their order decides
 // whether a candidate looks. So the limits have room for three more looks.
 func TestCostOfCandidates(t *testing.T) {

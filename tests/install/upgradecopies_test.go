@@ -190,7 +190,6 @@ func (c *cluster) leaveRsyncRecipe(t *testing.T, files *uploader, owner *machine
 		equal(t, "what "+m.name+" has set aside", m.asRoot(t, "cd "+m.aside(t)[0]+"/files; grep -H . *"), "deleted.html:old\nindex.html:old")
 		owner.awaits(t, "sudo regent status", "regent@"+m.name+" has set aside files")
 	}
-	followNextBlock() // the removal of those files, where version 0.5.0 has left them
 	for _, m := range standbys {
 		m.asRoot(t, "regent aside remove --yes "+m.aside(t)[0])
 	}

@@ -1,7 +1,7 @@
 // Package status (not for users) is the format in which a node describes the cluster: the JSON of "regent status".
 // The machine fills these types. Package explain says what they mean for people.
 //
-// Fields may be added, but never renamed or removed. Schema rises if a change breaks readers.
+// Scripts and the nodes of the last release read these fields. Schema rises if a change breaks readers.
 //
 // Only the names in the API of package manager are meant for users.
 package status

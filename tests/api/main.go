@@ -1,8 +1,8 @@
 // Command api uses each name that the user docs of 0.6.0 show, with the type that it had there. Nobody runs it: it
 // stops compiling if such a name goes or changes.
 //
-// Add the names that the docs of a later release show. Never change or remove a line. Of regent's packages, import only
-// the five for users.
+// After a release, let it use the names of that release's docs. Otherwise change a line only together with an upgrade
+// step in CHANGELOG.md. Of regent's packages, import only the five for users.
 package main
 
 import (

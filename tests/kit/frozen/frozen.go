@@ -1,5 +1,5 @@
-// Package frozen guards what users and other versions of regent rely on. Each file in tests/frozen lists names that version 0.1
-// or a later one has published. A new version may add names, but must not change or remove any.
+// Package frozen guards what users and other versions of regent rely on. Each file in tests/frozen lists names,
+// so that none changes by accident. CHANGELOG.md says what is promised.
 package frozen
 
 import (

@@ -2,10 +2,12 @@ package machine
 
 import (
 	"cmp"
+	"time"
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine/internal/fitness"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/policy/trouble"
 )
 
@@ -66,7 +68,15 @@ func (m *facts) lender(a *app) node.Name {
 // goesToLender reports whether a free app must return to the leader of its rehearsal. Any other node may have only a copy of the data.
 func (m *facts) goesToLender(a *app) bool {
 	n := m.lender(a)
-	return n != "" && m.candidate(a, n) && !m.failedOn(a, n)
+	return n != "" && (m.candidate(a, n) || m.copiesFromHere(a, n)) && !m.failedOn(a, n)
+}
+
+// copiesFromHere reports whether a node lacks only this node's last copy of a free app, and may still get it. That happens
+// if the old owner has withdrawn its request while the app stopped. The wait is limited, because the app is down meanwhile.
+func (m *facts) copiesFromHere(a *app, n node.Name) bool {
+	const waitMax = 30 * time.Second
+	lacksOnlyThat := a.listed(n) && m.isAble(a, n, status.StandingIncomplete) && m.awaitedHolding(a, n).holder == m.cfg.Self
+	return lacksOnlyThat && !m.passed(a.since.Add(waitMax))
 }
 
 // TrialFailed marks the app as failed here, after a trial in which it did start. Otherwise it would move back to this node by priority.

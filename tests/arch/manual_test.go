@@ -96,7 +96,7 @@ func TestNamedPagesExist(t *testing.T) {
 
 // "go install PACKAGE@VERSION" refuses a module that replaces or excludes another.
 func TestGoInstallCanWork(t *testing.T) {
-	if line := "\ngo install " + module + "/cmd/regent@latest\n"; !strings.Contains(read(t, "docs/quickstart.md"), line) {
+	if line := "\ngo install ./cmd/regent\n"; !strings.Contains(read(t, "docs/quickstart.md"), line) {
 		t.Errorf("docs/quickstart.md lacks %q", line)
 	}
 	if found := regexp.MustCompile(`(?m)^(replace|exclude)\b`).FindString(read(t, "go.mod")); found != "" {

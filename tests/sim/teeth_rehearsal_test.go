@@ -36,6 +36,9 @@ var rehearsalTeeth = []tooth{
 	{name: "rehearsal: a takeover to the standby ends the trial", pkg: "tests/machinetest", by: "TestTakeoverToTheStandbyOfARehearsalIsRefused", edits: []edit{
 		{fileTakeover, "!c.Trial && !home.Empty() {", "!c.Trial && !home.Empty() && m.owns(a) {"},
 	}},
+	{name: "rehearsal: the standby waits for no last copy", pkg: "tests/machinetest", by: "TestAStandbyWaitsForTheLastCopyOfItsLender", edits: []edit{
+		{fileRehearsal, " || m.copiesFromHere(a, n)", ""},
+	}},
 	{name: "rehearsal: a trial outlasts its leader", rehearse: true, by: `R5`, also: `I5|why|R1`, edits: []edit{
 		{fileRehearsal, " || !a.reportBy(t.home.Node).Rehearses", ""},
 	}},

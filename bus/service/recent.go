@@ -12,6 +12,11 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
+const (
+	cheapMax  = 20 * time.Millisecond
+	gatherMax = 200 * time.Millisecond
+)
+
 // Recent has the latest status that a Client has read for RecentStatus.
 type Recent struct {
 	turns *async.Turns
@@ -21,6 +26,7 @@ type Recent struct {
 type askedStatus struct {
 	doc   *status.Document
 	asked time.Time
+	took  time.Duration
 }
 
 // NewRecent returns a value for Client.Recent.
@@ -37,13 +43,17 @@ func (c Client) RecentStatus(ctx context.Context, n node.Name, after time.Time) 
 	}
 	defer leave()
 	found, _ := c.Recent.read.Load(n)
-	if last, ok := found.(askedStatus); ok && last.asked.After(after) {
+	last, _ := found.(askedStatus)
+	if last.asked.After(after) {
 		return last.doc, nil
+	}
+	if last.took > cheapMax { // a costly status waits for more steps that it can serve
+		async.Sleep(ctx, time.Until(last.asked.Add(min(4*last.took, gatherMax))))
 	}
 	asked := time.Now()
 	doc, err := c.Status(ctx, n)
 	if err == nil {
-		c.Recent.read.Store(n, askedStatus{doc, asked})
+		c.Recent.read.Store(n, askedStatus{doc, asked, time.Since(asked)})
 	}
 	return doc, err
 }

@@ -53,6 +53,8 @@ type Options struct {
 	CanWrite func() bool // reports whether the node can write to the store now
 	OnBusy   func()      // called for each request above a limit
 
+	IsCookieKey func(key string) bool // may be nil
+
 	// External says that the NATS server may limit subscriptions. If there are too few, all verbs share one. A flood of
 	// one verb can then delay the others.
 	External bool
@@ -256,6 +258,10 @@ func (s *Service) limitRate(q quota) error {
 		return nil
 	case VerbStatus, VerbLogs:
 		limit = requests.StatusRate
+	case VerbStart, VerbStop, VerbTakeover:
+		if s.opts.IsCookieKey != nil && s.opts.IsCookieKey(q.login) {
+			limit = requests.CookieRate
+		}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

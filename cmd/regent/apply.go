@@ -280,7 +280,8 @@ func (c *client) carryOut(ctx context.Context, doc *status.Document, plan rollou
 	if err != nil {
 		plan.Start, plan.Move = plan.Rescue(surveyedOrAsBefore(c.planReloads(ctx, answeringNodes(doc)), reloads)), nil
 	}
-	var starts, moves batch // one app that fails must not keep the others down
+	starts := batch{rate: c.commandRate(doc)} // one app that fails must not keep the others down
+	moves := batch{rate: c.commandRate(doc)}
 	for _, s := range plan.Start {
 		starts.add(s.App, func() (string, error) { return c.startAsPlanned(ctx, doc, s) })
 	}
@@ -330,7 +331,7 @@ func surveyedOrAsBefore(now, before []nodePlan) []rollout.Node {
 
 // reconfigure does the steps before the starts. The lists come before the reloads: if the cluster refuses them, no unit has stopped.
 func (c *client) reconfigure(ctx context.Context, doc *status.Document, plan rollout.Plan, reloads []nodePlan) error {
-	stops := batch{endsOnError: true}
+	stops := batch{endsOnError: true, rate: c.commandRate(doc)}
 	for _, s := range plan.Stop {
 		stops.add(s.App, func() (string, error) {
 			if err := c.ApplyStop(ctx, doc, s.App, s.Reason); err != nil {

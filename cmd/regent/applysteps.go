@@ -24,6 +24,7 @@ type batch struct {
 	apps        []policy.App
 	steps       []func() (line string, _ error)
 	endsOnError bool // no step begins after a failure
+	rate        int  // see commandRate
 }
 
 func (b *batch) add(app policy.App, step func() (line string, _ error)) {
@@ -40,7 +41,7 @@ func (c *client) runBatch(ctx context.Context, plan rollout.Plan, b batch) []err
 		waiting = append(waiting, i)
 	}
 	isReady := func(i int) bool { return !slices.ContainsFunc(prerequisites[i], func(j int) bool { return !ended[j] }) }
-	pace, ends := loginPace{limited: c.Service.Key != ""}, make(chan int, n)
+	pace, ends := loginPace{rate: b.rate}, make(chan int, n)
 	running, printed := 0, 0
 	printWhile := func(may func(i int) bool) {
 		for ; printed < n && may(printed); printed++ {
@@ -106,17 +107,29 @@ func mergeAlike(errs []error) (merged []error) {
 	return merged
 }
 
-// loginPace keeps commands within the rate that a node allows a login. On voters, the cookie is a login too.
+// commandRate returns how many commands the nodes allow this client in a second; 0: any number. On voters, the cookie is a login too.
+func (c *client) commandRate(doc *status.Document) int {
+	isOther := func(n status.Node) bool { return n.State.Alive() && n.Version != release }
+	switch {
+	case c.Service.Key == "":
+		return 0
+	case c.authority == nil || slices.ContainsFunc(doc.Nodes, isOther):
+		return requests.CommandRate
+	}
+	return requests.CookieRate
+}
+
+// loginPace keeps commands within a commandRate.
 type loginPace struct {
-	limited bool
-	sent    []time.Time
+	rate int
+	sent []time.Time
 }
 
 // delay returns how long the next command must wait.
 func (p loginPace) delay() time.Duration {
 	const window = 1050 * time.Millisecond // some commands travel longer than others
-	if !p.limited || len(p.sent) < requests.CommandRate {
+	if p.rate == 0 || len(p.sent) < p.rate {
 		return 0
 	}
-	return window - time.Since(p.sent[len(p.sent)-requests.CommandRate])
+	return window - time.Since(p.sent[len(p.sent)-p.rate])
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access/requests"
 	"github.com/regent/regent/policy/applying/rollout"
+	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/kit/bubble"
 	"github.com/regent/regent/tests/kit/scope"
 	"github.com/regent/regent/tests/kit/virtual/nodes"
@@ -149,7 +150,7 @@ func TestBatchOfALogin(t *testing.T) {
 				ctx, cancel := context.WithCancel(t.Context())
 				defer cancel()
 				const failing = 15
-				b, seconds := batch{endsOnError: tt.endsOnError}, new(diary)
+				b, seconds := batch{endsOnError: tt.endsOnError, rate: c.commandRate(new(status.Document))}, new(diary)
 				for i := range 100 {
 					if i < tt.begun && i != failing {
 						fmt.Fprintln(&want, i)

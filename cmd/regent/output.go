@@ -13,6 +13,7 @@ import (
 	"github.com/regent/regent/internal/host/journal"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // appOutputPrinter returns a function that prints the lines of apps in the node's own log.
@@ -71,6 +72,9 @@ var colourOrControl = regexp.MustCompile(`\x1b\[[0-9;]*m|[\p{Cc}\p{Cf}]`)
 // keepOnlyColours replaces control characters, except tabs and colours. After a coloured line it resets the
 // colour.
 func keepOnlyColours(text string) string {
+	if trouble.IsPrintableASCII(text) {
+		return text
+	}
 	text = colourOrControl.ReplaceAllStringFunc(strings.ToValidUTF8(text, "\uFFFD"), func(code string) string {
 		if strings.HasSuffix(code, "m") {
 			return code

@@ -41,7 +41,8 @@ type waiter struct {
 
 	mu     sync.Mutex
 	steps  []*remote.Wait
-	client *client // the oldest open connection
+	ended  time.Time // when a step of an app has last ended
+	client *client   // the oldest open connection
 }
 
 type waiterKey struct{}
@@ -64,12 +65,22 @@ func waitsFor(ctx context.Context, s remote.Wait) (done func()) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		w.steps = slices.DeleteFunc(w.steps, func(other *remote.Wait) bool { return other == &s })
+		if s.App != "" {
+			w.ended = time.Now()
+		}
 	}
 }
 
 // waitsForUser suppresses the notices until the caller calls done().
 func waitsForUser(ctx context.Context) (done func()) {
 	return waitsFor(ctx, remote.Wait{ForUser: true})
+}
+
+// advances reports whether a command for several apps is getting on. It then needs no notice, and no costly status for one.
+func (w *waiter) advances() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return time.Since(w.ended) < noticeAfter
 }
 
 func (w *waiter) connected(c *client) {
@@ -129,7 +140,7 @@ func (w *waiter) watch(ctx context.Context, out io.Writer, endless bool) {
 		pause = noticeEvery
 		c, steps := w.current()
 		wasConnected = wasConnected || c != nil
-		if len(steps) == 0 && (c == nil || endless) || slices.ContainsFunc(steps, func(s *remote.Wait) bool { return s.ForUser }) {
+		if w.advances() || len(steps) == 0 && (c == nil || endless) || slices.ContainsFunc(steps, func(s *remote.Wait) bool { return s.ForUser }) {
 			continue
 		}
 		s := w.subjectOf(steps)

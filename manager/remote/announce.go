@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/bus"
+	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/resource/announce"
@@ -22,7 +23,7 @@ func (c *Command) awaitClients(ctx context.Context, before *status.Document, app
 	fail := func(format string, args ...any) error {
 		return failure(c.Name, format, args...).WithHint("see: regent why " + string(app))
 	}
-	doc := c.StatusOf(ctx, owner)
+	doc := c.sharedStatus(ctx, owner, service.AskMax)
 	awaited := append(announcers(before, app), announcers(doc, app)...) // a member shows the key only while it runs
 	if len(awaited) == 0 {
 		return nil

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/policy"
@@ -89,6 +90,15 @@ func (c *Command) askAny(ctx context.Context, doc *status.Document, r service.Re
 func (c *Command) statusAfter(ctx context.Context, before *status.Document) *status.Document {
 	after, _ := c.FirstStatus(ctx, []node.Name{explain.NodeForOrders(before)}, ReachMax)
 	return after
+}
+
+// sharedStatus returns a status that is newer than this call, or nil. Apply runs many steps at once, and one status can serve them all.
+// Don't change the result.
+func (c *Command) sharedStatus(ctx context.Context, n node.Name, timeout time.Duration) *status.Document {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	doc, _ := c.Service.RecentStatus(ctx, n, time.Now())
+	return doc
 }
 
 // statusOfActor asks the node that the person has named for a request. Without an answer it returns nil, and the request reports the cause.

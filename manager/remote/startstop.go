@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/policy"
@@ -25,10 +24,7 @@ func (start) do(ctx context.Context, o *Order) error {
 	if err := o.c.askAny(ctx, o.Before, o.request()); err != nil {
 		return err
 	}
-	// Apply starts many apps at once, and one status can tell about several. Without a status, the text is shorter.
-	limited, cancel := context.WithTimeout(ctx, ReachMax)
-	defer cancel()
-	after, _ := o.c.Service.RecentStatus(limited, explain.NodeForOrders(o.Before), time.Now())
+	after := o.c.sharedStatus(ctx, explain.NodeForOrders(o.Before), ReachMax) // without it, the text is shorter
 	o.say("%s%s", startedText(o.App, after.FindApp(o.App)), runningMembersText(after, o.App))
 	return nil
 }

@@ -111,7 +111,7 @@ func (c *Command) watchRemarks(ctx context.Context, n node.Name, r service.Reque
 		witness = n
 	}
 	return func() {
-		if after := c.StatusOf(ctx, witness); after != nil {
+		if after := c.sharedStatus(ctx, witness, service.AskMax); after != nil {
 			c.warn(explain.RemarkLines(after, func(n status.Node, r status.Remark) bool {
 				return !slices.Contains(foretold, r.Kind) && !slices.Contains(before.FindNode(n.Name).Remarks, r)
 			})...)

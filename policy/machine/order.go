@@ -3,6 +3,7 @@ package machine
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/regent/regent/policy"
@@ -38,7 +39,10 @@ type orderCall struct {
 
 func (m *facts) findOrder(k policy.Key) (int, bool) {
 	return slices.BinarySearchFunc(m.orders, k, func(r *orderRecord, k policy.Key) int {
-		return cmp.Or(cmp.Compare(r.key.Kind, k.Kind), cmp.Compare(r.key.Name, k.Name))
+		if r.key.Kind != k.Kind { // each decision looks orders up, and cmp.Or would compare the names in any case
+			return cmp.Compare(r.key.Kind, k.Kind)
+		}
+		return strings.Compare(r.key.Name, k.Name)
 	})
 }
 

@@ -14,6 +14,9 @@ var colour = regexp.MustCompile(`\x1b\[[0-9;]*m`)
 // PlainText removes colours, and replaces invalid bytes and all control characters except tabs. That
 // includes the characters that change the direction of text.
 func PlainText(text string) string {
+	if trouble.IsPrintableASCII(text) {
+		return text
+	}
 	return strings.Map(func(r rune) rune {
 		if unicode.IsControl(r) && r != '\t' || unicode.Is(unicode.Bidi_Control, r) {
 			return unicode.ReplacementChar

@@ -94,8 +94,16 @@ const ToApplyUnread = "If the node's configuration is old, restart it with the n
 
 // OneLine removes line breaks and control characters: the text may come from any program.
 func OneLine(s string) string {
-	s = strings.ReplaceAll(strings.TrimSpace(s), "\n", "; ")
+	if s = strings.TrimSpace(s); IsPrintableASCII(s) {
+		return s
+	}
+	s = strings.ReplaceAll(s, "\n", "; ")
 	return strings.Join(strings.FieldsFunc(s, func(r rune) bool { return unicode.In(r, unicode.Cc, unicode.Bidi_Control) }), " ")
+}
+
+// IsPrintableASCII is true of most lines of a history or a log. They need no cleaning, which costs much more than this test.
+func IsPrintableASCII(s string) bool {
+	return !strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r > '~' })
 }
 
 // KilledInStop is the report of an app that has not stopped in time.

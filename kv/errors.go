@@ -20,7 +20,7 @@ var (
 	ErrOldServer = withHint("NATS server is too old",
 		fmt.Sprintf("upgrade the NATS servers to 2.%d.0 or later", serverMinor))
 	ErrNoJetStream = withHint("JetStream is not available",
-		"start the NATS servers with JetStream (jetstream {} in the configuration, or -js), and enable it for this account")
+		"start the NATS servers with JetStream (jetstream {} in the configuration, or -js), and enable it for this account. Behind a leaf node, give its domain with --js-domain")
 	ErrForeignBucket = withHint("bucket has other settings",
 		"does the bucket belong to this cluster? Then correct its settings with nats stream edit. Otherwise choose another --cluster name")
 	ErrOverlap = withHint("another stream of this account has these subjects",

@@ -9,4 +9,7 @@ else
 fi
 # The units stay blocked, because an enabled one would start as a second instance. This line only tells how to go on.
 regent release --all --keep-blocked || true
+if [ -n "$(ls -A /var/lib/regent-aside 2>/dev/null)" ]; then
+	echo "/var/lib/regent-aside still has set-aside files, which may be the only copy of some writes."
+fi
 rm -rf /run/regent-marks

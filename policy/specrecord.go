@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"sort"
 	"strings"
 
 	"github.com/regent/regent/policy/node"
@@ -174,7 +175,7 @@ func PutSpec(list []Spec, s Spec) []Spec {
 }
 
 func findSpec(list []Spec, a App) (int, bool) {
-	return slices.BinarySearchFunc(list, a, func(s Spec, a App) int { return cmp.Compare(s.App, a) })
+	return sort.Find(len(list), func(i int) int { return cmp.Compare(a, list[i].App) }) // BinarySearchFunc would copy each Spec
 }
 
 // SortSpecs returns the specs sorted by app. Two specs of one app are an error.

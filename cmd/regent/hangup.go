@@ -3,6 +3,7 @@ package main
 // This file says what SIGHUP does: a node reloads its files, and every other command ends.
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -82,10 +83,17 @@ func (f *nodeFlags) rereader(hosts map[string]string) func() (*config.Config, er
 		}
 		return unstable.ReadConfigFile(path)
 	}
+	var latest atomic.Pointer[config.Config]
 	return func() (*config.Config, error) {
+		if last := latest.Load(); last != nil {
+			c, err := last.LoadAgain(read, time.LoadLocation, last)
+			latest.Store(cmp.Or(c, last))
+			return c, err
+		}
 		c, err := config.LoadWithZones(read, time.LoadLocation, f.config, f.params)
 		if err == nil {
 			c.OverrideHosts(hosts)
+			latest.Store(c)
 		}
 		return c, err
 	}

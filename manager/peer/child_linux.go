@@ -60,7 +60,7 @@ func runChild(parent int) {
 	manager.Protect()
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
-	go f.listen(messages, os.NewFile(trailFD, "trail"), stop)
+	go f.listen(messages, os.NewFile(trailFD, "trail"), first.Trail, stop)
 	err = runForProgram(ctx, *first.Settings, f)
 	<-f.out.send(toProgram{Ended: err.Error()})
 }

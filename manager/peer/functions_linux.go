@@ -32,9 +32,10 @@ type functions struct {
 
 	stillAndIdle chan struct{} // see watchSilence
 
-	mu    sync.Mutex
-	last  callID
-	calls map[callID]*call
+	mu     sync.Mutex
+	last   callID
+	calls  map[callID]*call
+	family family
 
 	holding sync.Mutex
 	holders int
@@ -54,7 +55,7 @@ func newFunctions(pid int, out *outbox, stderr *os.File) *functions {
 }
 
 // listen returns when the program is gone. The kernel closes the socket after its last thread has ended, also at an exec.
-func (f *functions) listen(messages *json.Decoder, trail io.Reader, stop func()) {
+func (f *functions) listen(messages *json.Decoder, trail io.Reader, inode uint64, stop func()) {
 	for {
 		var m toNode
 		err := messages.Decode(&m)
@@ -74,11 +75,11 @@ func (f *functions) listen(messages *json.Decoder, trail io.Reader, stop func())
 	}
 	time.AfterFunc(firstprocess.OrphanMax, func() { os.Exit(1) })
 	f.killStopped()
-	if f.anyRuns() {
-		_, _ = io.Copy(io.Discard, trail)
-	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if len(f.calls) > 0 {
+		f.family.end(trail, inode)
+	}
 	close(f.gone)
 	for _, c := range f.calls {
 		close(c.over)
@@ -94,6 +95,9 @@ func (f *functions) begin(s manager.Start) *call {
 	if async.Closed(f.gone) {
 		close(c.over)
 		return c
+	}
+	if len(f.calls) == 0 {
+		f.family = family{older: below(f.pid)}
 	}
 	f.calls[c.id] = c
 	f.out.send(toProgram{Begin: &beginning{Call: c.id, Start: s, NATSURL: s.NATS.URL}})
@@ -139,6 +143,7 @@ func (f *functions) killStopped() {
 // It counts turns, because the node may have stood still too.
 func (f *functions) watchSilence(limit time.Duration) {
 	for range time.Tick(aliveEvery) {
+		f.lookAtFamily()
 		if f.isHeld() {
 			f.silent.Store(0)
 		}
@@ -157,6 +162,19 @@ func (f *functions) awaitWord(ctx context.Context) bool {
 	for f.silent.Load() > 1 && !async.Closed(f.gone) && async.Sleep(ctx, aliveEvery/4) {
 	}
 	return ctx.Err() == nil && !async.Closed(f.gone)
+}
+
+func (f *functions) lookAtFamily() {
+	if !f.anyRuns() {
+		return
+	}
+	now := below(f.pid)
+	if os.Getppid() != f.pid { // another process may have the ID by now
+		return
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.family.note(now)
 }
 
 func (f *functions) anyRuns() bool {

@@ -39,6 +39,7 @@ type parent struct {
 	socket *os.File
 	leash  leash
 	trail  *os.File
+	inode  uint64           // of the trail
 	ended  <-chan struct{}  // closed when the child is gone
 	state  *os.ProcessState // valid after that; nil if the program reaps all its children itself
 	logins *keys.AppLogins
@@ -64,7 +65,7 @@ func (p Program) runInChild(ctx context.Context) error {
 		return fmt.Errorf("%w: %w", errNoChild, err)
 	}
 	passOn(par.trail)
-	par.send(toNode{Settings: &p.Settings})
+	par.send(toNode{Settings: &p.Settings, Trail: par.inode})
 	stopSignals := async.Start(context.Background(), func(alive context.Context) {
 		for async.Sleep(alive, aliveEvery) {
 			par.send(toNode{})
@@ -124,7 +125,7 @@ func (p Program) startChild() (*parent, error) {
 		_ = log.Close()
 	})
 	var nodesEnd, nodesTrail *os.File
-	if nodesTrail, par.trail, err = os.Pipe(); err != nil {
+	if par.trail, par.inode, nodesTrail, err = newTrail(); err != nil {
 		return nil, err
 	}
 	defer func() { _ = nodesTrail.Close() }()

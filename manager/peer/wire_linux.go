@@ -29,6 +29,7 @@ type callID uint64
 type toNode struct {
 	Level    slog.Level // the lowest that its log takes
 	Settings *Settings  // only in the first message
+	Trail    uint64     // the inode; only in the first message
 	Returned *returned
 	Stop     bool
 }

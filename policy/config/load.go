@@ -35,7 +35,8 @@ func LoadWithParams(read Reader, files []string, params []Param) (*Config, error
 
 // LoadWithZones is LoadWithParams, and also refuses a time zone that does not exist. Pass time.LoadLocation.
 func LoadWithZones(read Reader, zones func(string) (*time.Location, error), files []string, params []Param) (*Config, error) {
-	read = readOnce(read)
+	seen := contents{}
+	read = readOnce(seen.recording(read))
 	load := func(trial bareNumber) *loader {
 		l := &loader{read: read, decoder: newDecoder(zones)}
 		l.trial = trial
@@ -47,7 +48,7 @@ func LoadWithZones(read Reader, zones func(string) (*time.Location, error), file
 		l.suggestUnits(load)
 		return nil, l.errors.sorted(l.files)
 	}
-	l.config.Warnings = l.warnings.sorted(l.files)
+	l.config.Warnings, l.config.at.origin.read = l.warnings.sorted(l.files), seen
 	return l.config, nil
 }
 

@@ -2,9 +2,11 @@ package config
 
 import (
 	"errors"
+	"io/fs"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
@@ -141,6 +143,30 @@ func TestAPrinterFollowsEachChange(t *testing.T) {
 		}
 		if !SameApp(first, c, "z") || SameApp(first, c, "a") != (keys == "command: [x]") {
 			t.Errorf("%s: SameApp is %t for a, and %t for z", keys, SameApp(first, c, "a"), SameApp(first, c, "z"))
+		}
+	}
+}
+
+func TestALoadIsReusedOnlyForTheSameFiles(t *testing.T) {
+	files := map[string]string{"c.config": "lease: 10s"}
+	read := func(path string) ([]byte, error) {
+		if text, ok := files[path]; ok {
+			return []byte(text), nil
+		}
+		return nil, fs.ErrNotExist
+	}
+	first, err := Load(read, "c")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if again, _ := first.LoadAgain(read, anyZone, nil, first); again != first {
+		t.Error("the same files were parsed again")
+	}
+	for _, name := range []string{"c.config", "c"} { // an edit, and a new file that comes first
+		files = map[string]string{"c.config": "lease: 10s"}
+		files[name] = "lease: 11s"
+		if next, err := first.LoadAgain(read, anyZone, first); err != nil || next.Lease != 11*time.Second {
+			t.Errorf("after a change of %s: %v", name, err)
 		}
 	}
 }

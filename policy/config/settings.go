@@ -58,8 +58,10 @@ type printedApp struct {
 
 func (p *printed) of(a App) Settings {
 	known := (*p)[a.Name]
-	if i := slices.IndexFunc(known, func(k printedApp) bool { return k.isLike(a) }); i >= 0 {
-		return known[i].text
+	for _, k := range slices.Backward(known) {
+		if k.isLike(a) {
+			return k.text
+		}
 	}
 	text := a.hashedSettings()
 	*p = put(*p, a.Name, append(known[max(len(known)-1, 0):], printedApp{a, text}))

@@ -51,7 +51,7 @@ func OthersText(d *status.Document, action Action) string {
 		members, jobs, effect = reachOf(d, a), nil, "also restarts"
 	case action.Verb == "reset" && hasFailedOnBetter(a):
 		effect = "may also move"
-	case action.Verb == "takeover", action.Verb == "permit" && !action.Permitted && action.Node == a.Node:
+	case action.Verb == "takeover" && action.Node != a.Node, action.Verb == "permit" && !action.Permitted && action.Node == a.Node:
 	default:
 		return ""
 	}

@@ -70,14 +70,15 @@ func (k *tickers) awaitWell() {
 }
 
 // childOf returns the child of a program that has this name.
-func (k *tickers) childOf(i int, name string) int {
+func (k *tickers) childOf(i int, name string) (child int) {
 	k.t.Helper()
-	children := procinfo.Children(k.programs[i].Cmd.Process.Pid)
-	at := slices.IndexFunc(children, func(pid int) bool { return procinfo.Name(pid) == name })
-	if at < 0 {
-		k.t.Fatalf("%s is not among the children %v", name, children)
-	}
-	return children[at]
+	wait.For(k.t, "the program has the child "+name, func() bool {
+		return slices.ContainsFunc(procinfo.Children(k.programs[i].Cmd.Process.Pid), func(pid int) bool {
+			child = pid
+			return procinfo.Name(pid) == name
+		})
+	})
+	return child
 }
 
 func (k *tickers) signalNode(i int, s syscall.Signal) {
@@ -294,27 +295,38 @@ func TestASubprocessStandsStillWithItsProgram(t *testing.T) {
 	k.awaitCalls(0, 1)
 	worker := k.childOf(0, "sleep")
 	t.Cleanup(func() { _ = syscall.Kill(worker, syscall.SIGKILL) })
-	k.cutOffFirst()
+	defer k.cutOffFirst()()
 	wait.For(t, "the subprocess stands still", func() bool { return hasState(worker, "T") })
 	k.programs[0].Signal(syscall.SIGKILL)
 	wait.For(t, "the subprocess ends", func() bool { return !hasState(worker, "T") && !hasState(worker, "S") })
 }
 
-func TestACrashThatLeavesASubprocessNeedsTheLease(t *testing.T) {
-	k := newTickers(t)
-	k.env = []string{"WORKER=100"}
-	k.start(0, 3)
-	k.env = nil
-	k.start(1, 3)
-	k.start(2, 3)
-	k.awaitWell()
-	k.awaitCalls(0, 1)
-	worker := k.childOf(0, "sleep")
-	t.Cleanup(func() { _ = syscall.Kill(worker, syscall.SIGKILL) })
-	k.programs[0].Signal(syscall.SIGKILL)
-	k.awaitCalls(1, 1)
-	if events := k.regent("events").Out; strings.Contains(events, "node_left") {
-		t.Errorf("the node has closed its session:\n%s", events)
+func TestACrashEndsTheSubprocessesBeforeTheFailover(t *testing.T) {
+	for name, c := range map[string]struct {
+		env  []string
+		wait time.Duration
+	}{
+		"a new one":                 {[]string{"WORKER=100"}, 0},
+		"one that closes its files": {[]string{"WORKER=100", "CLOSE=yes"}, 5 * time.Second}, // for the node's next look
+	} {
+		t.Run(name, func(t *testing.T) {
+			k := newTickers(t, "LEASE=20s")
+			k.start(1, 3)
+			k.start(2, 3)
+			k.env = append(k.env, c.env...)
+			k.start(0, 3)
+			k.awaitCalls(0, 1)
+			worker := k.childOf(0, "sleep")
+			t.Cleanup(func() { _ = syscall.Kill(worker, syscall.SIGKILL) })
+			time.Sleep(c.wait)
+			before := strings.Count(k.programs[1].Stderr(), "the function begins")
+			k.programs[0].Signal(syscall.SIGKILL)
+			k.awaitCalls(1, before+1)
+			if hasState(worker, "S") {
+				t.Error("the subprocess runs beside the successor")
+			}
+			k.await("node_left", "events")
+		})
 	}
 }
 

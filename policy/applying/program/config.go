@@ -73,6 +73,8 @@ func NewTiming(lease, grace time.Duration, place Place) (Timing, error) {
 	switch shortest := t.Grace + policy.EmbeddedTTL; {
 	case t.Grace < time.Millisecond:
 		return t, fmt.Errorf("a Grace of %v is too short. Give it a unit, as in 2*time.Second", t.Grace)
+	case t.Lease < leastGrace+policy.EmbeddedTTL && t.Grace >= leastGrace:
+		return t, fmt.Errorf("a Lease of %v is too short. Raise Lease to %v or more, and give it a unit, as in 10*time.Second", t.Lease, shortest)
 	case t.Lease < shortest:
 		return t, fmt.Errorf("a Lease of %v is too short for a Grace of %v. Raise Lease to %v or more, or lower Grace", t.Lease, t.Grace, shortest)
 	case t.Lease > policy.TTLMax:

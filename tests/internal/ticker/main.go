@@ -1,6 +1,7 @@
 // Ticker is a program with the root package, for tests. While its function "tick" runs, it adds a line to the file $TICKS
 // every 20 ms: the time in nanoseconds, its peer, and the epoch. The function needs $LINGER to return. With $JOB it is a job.
-// With $WORKER it also starts a process that lasts for so many seconds. SIGUSR1 starts 600 goroutines that compute for six seconds.
+// With $WORKER it also starts a process that lasts for so many seconds. With $CLOSE that closes its inherited files.
+// SIGUSR1 starts 600 goroutines that compute for six seconds.
 package main
 
 import (
@@ -30,7 +31,8 @@ func tick(ctx context.Context, s regent.Start) error {
 	}
 	defer ticks.Close()
 	if seconds := os.Getenv("WORKER"); seconds != "" {
-		if err := exec.Command("sleep", seconds).Start(); err != nil {
+		const script = `[ -z "$CLOSE" ] || for fd in {3..99}; do exec {fd}>&-; done; exec sleep "$0"`
+		if err := exec.Command("bash", "-c", script, seconds).Start(); err != nil {
 			return err
 		}
 	}

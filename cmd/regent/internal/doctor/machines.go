@@ -83,7 +83,7 @@ func powerOfWardens(machines []*checkup.Machine) Check {
 	case len(weak) > 0:
 		return warning("warden", hintCgroup, "can't kill processes that leave their process group, on %s", names(weak))
 	case len(none) > 0:
-		return skipped("warden", "no warden runs on %s. If such a node dies, other nodes wait for the end of its lease", names(none))
+		return skipped("warden", "no warden runs on %s. If such a node dies, other nodes wait for the end of its lease. The crash of a Go program with regent.Cluster needs no warden", names(none))
 	case len(peers) == len(machines):
 		return ok("warden", "regent run starts a warden with its command. If regent run is killed, a standby takes over at once")
 	}

@@ -103,6 +103,19 @@ type offer struct {
 	answer applying.Answer
 }
 
+// loads has the latest results of Config.LoadAgain. Each step of an apply needs the present files and the new ones.
+type loads struct{ newer, older atomic.Pointer[config.Config] }
+
+func (l *loads) again(c *config.Config, read config.Reader) (*config.Config, error) {
+	newer := l.newer.Load()
+	loaded, err := c.LoadAgain(read, time.LoadLocation, newer, l.older.Load())
+	if err == nil && loaded != newer {
+		l.older.Store(newer)
+		l.newer.Store(loaded)
+	}
+	return loaded, err
+}
+
 // consider gives up if the disk hangs.
 func (r *Reloader) consider(file []byte) offer {
 	result := make(chan offer, 1)
@@ -122,11 +135,11 @@ func (r *Reloader) read(file []byte) (o offer) {
 		return o
 	}
 	contents, sums := map[string][]byte{}, map[string]string{}
-	present, err := used.LoadAgain(func(name string) (_ []byte, err error) {
+	present, err := r.loads.again(used, func(name string) (_ []byte, err error) {
 		contents[name], err = readRegular(name)
 		sums[name] = applying.Sum(contents[name])
 		return contents[name], err
-	}, time.LoadLocation)
+	})
 	if err != nil {
 		positions, _ := config.DescribeErrors(err) // a message may quote a secret, and this node may lack remote_apply
 		o = refuse("correct the file on that machine", "the present file has an error: %s", positions[0])
@@ -147,12 +160,12 @@ func (r *Reloader) read(file []byte) (o offer) {
 	if last := o.readSide(applying.AppliedSuffix); last != nil {
 		o.answer.Applied = applying.Sum(last)
 	}
-	o.next, err = present.LoadAgain(func(other string) ([]byte, error) {
+	o.next, err = r.loads.again(present, func(other string) ([]byte, error) {
 		if other == name {
 			return file, nil
 		}
 		return readRegular(other)
-	}, time.LoadLocation)
+	})
 	if err != nil {
 		o.answer.Errors = aboutFile(err, name)
 	} else if err := o.tryIfNew(); err != nil {

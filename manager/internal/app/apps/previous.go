@@ -130,10 +130,10 @@ func (r *Reloader) noteInUse(c *config.Config) {
 			return nil
 		}
 		contents := map[string][]byte{}
-		present, err := c.LoadAgain(func(name string) (_ []byte, err error) {
+		present, err := r.loads.again(c, func(name string) (_ []byte, err error) {
 			contents[name], err = readRegular(name)
 			return contents[name], err
-		}, time.LoadLocation)
+		})
 		if err != nil || !present.RemoteApply || !r.sameSettings(present, c) {
 			return nil // somebody has changed the files meanwhile
 		}

@@ -76,6 +76,7 @@ type Reloader struct {
 	printing sync.Mutex
 	printer  config.Printer
 
+	loads     loads
 	reception reception
 	rechecks  rechecks
 

@@ -171,9 +171,11 @@ func changedAmong(apps []config.App, old, next *config.Config) []config.App {
 // surveyStorage returns what "regent apply" refuses and notes about the data of the apps.
 func (r *Reloader) surveyStorage(files *config.Config) map[policy.App]trap.Findings {
 	apps := r.withStorageIn(files)
-	all := map[policy.App]trap.Findings{}
+	all, mounts := map[policy.App]trap.Findings{}, workload.MountTableOnce()
 	for i, found := range async.Map(apps, func(app config.App) trap.Findings {
-		found, inTime := async.Within(context.Background(), readFileMax, func() trap.Findings { return r.findingsOf(r.Runners.definition(files, app)) })
+		def := r.Runners.definition(files, app)
+		def.MountTable = mounts
+		found, inTime := async.Within(context.Background(), readFileMax, func() trap.Findings { return r.findingsOf(def) })
 		if !inTime { // a disk may hang
 			return trap.Findings{Notes: []string{"the node has not found out in time where the app keeps data. Run the command again"}}
 		}

@@ -79,9 +79,16 @@ type stateSearch struct {
 	covered []string                // the same with "disposable", and each path also without links
 }
 
+// MountTableOnce returns a value for Definition.MountTable.
+func MountTableOnce() func() []procinfo.Mount {
+	return sync.OnceValue(func() []procinfo.Mount { return procinfo.Mounts(procinfo.Self) })
+}
+
 func (d Definition) newStateSearch(t Traces, outline systemdunit.Outline) *stateSearch {
 	s := &stateSearch{Definition: d, traces: t, outline: outline, service: trap.Find(append(slices.Clone(outline.Names), d.Unit)...)}
-	s.mounts = sync.OnceValue(func() []procinfo.Mount { return procinfo.Mounts(procinfo.Self) })
+	if s.mounts = d.MountTable; s.mounts == nil {
+		s.mounts = MountTableOnce()
+	}
 	paths := []string{d.NodeDir}
 	for _, app := range d.mates() {
 		s.named = append(s.named, dirsOf(app)...)

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"runtime"
 
+	"github.com/regent/regent/internal/host/procinfo"
 	"github.com/regent/regent/manager/internal/app/run"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
@@ -23,8 +24,10 @@ type Definition struct {
 	GroupInGo bool                   // the node's program has registered a member of the app's group
 	NodeRun   policy.Nonce           // empty: this process is no running node
 	Runs      bool                   // the app runs on this node, so its mounts are there
-	Hurry     bool                   // somebody waits for Problems, so a slow daemon counts as a problem
-	Routine   bool                   // the node repeats this look by itself, so costly answers of the last minute may be used again
+
+	MountTable func() []procinfo.Mount // shared by the looks at many apps; may be nil
+	Hurry      bool                    // somebody waits for Problems, so a slow daemon counts as a problem
+	Routine    bool                    // the node repeats this look by itself, so costly answers of the last minute may be used again
 
 	NodeDir     string   // the node's data directory; may be empty
 	SecretFiles []string // further files of the node that no copy may include

@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
-	"sort"
 	"strings"
 
 	"github.com/regent/regent/policy/node"
@@ -175,7 +174,7 @@ func PutSpec(list []Spec, s Spec) []Spec {
 }
 
 func findSpec(list []Spec, a App) (int, bool) {
-	return sort.Find(len(list), func(i int) int { return cmp.Compare(a, list[i].App) }) // BinarySearchFunc would copy each Spec
+	return slices.BinarySearchFunc(list, a, func(s Spec, a App) int { return cmp.Compare(s.App, a) })
 }
 
 // SortSpecs returns the specs sorted by app. Two specs of one app are an error.

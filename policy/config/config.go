@@ -10,7 +10,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"sort"
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
@@ -18,7 +17,7 @@ import (
 
 // App returns the definition of an app. Every distributed app has one, maybe with defaults only.
 func (c *Config) App(app policy.App) (*App, bool) {
-	i, ok := sort.Find(len(c.Apps), func(i int) int { return cmp.Compare(app, c.Apps[i].Name) }) // BinarySearchFunc would copy each App
+	i, ok := slices.BinarySearchFunc(c.Apps, app, func(a App, name policy.App) int { return cmp.Compare(a.Name, name) })
 	if !ok {
 		return nil, false
 	}

@@ -30,7 +30,7 @@ func (n *Node) followPeers(ctx context.Context) {
 	for bus.SleepToBeat(ctx, time.Second) {
 		roster := n.roster.Get()
 		want := roster.ForPeers(n.Name(), n.opts.Peers)
-		if want == nil || !n.allAgree(ctx, roster.Voters) {
+		if want == nil || !n.allAgree(ctx, roster.AskedFor(n.opts.Peers)) {
 			continue
 		}
 		limited, cancel := context.WithTimeout(ctx, deployPatience)
@@ -45,11 +45,10 @@ func (n *Node) followPeers(ctx context.Context) {
 	}
 }
 
-func (n *Node) allAgree(ctx context.Context, present []node.Name) bool {
+func (n *Node) allAgree(ctx context.Context, asked []node.Name) bool {
 	ctx, cancel := context.WithTimeout(ctx, deployPatience)
 	defer cancel()
 	own := slices.Sorted(slices.Values(n.opts.Peers))
-	asked := slices.Compact(slices.Sorted(slices.Values(slices.Concat(own, present))))
 	answers := async.Map(asked, func(other node.Name) voters.PeerList {
 		theirs, err := proc.Apply[[]node.Name](ctx, n.procs.System, other, functionPeers, nil)
 		return voters.PeerList{Of: other, Peers: theirs, IsUp: err == nil || errors.Is(err, proc.ErrNoFunction)}

@@ -57,10 +57,11 @@ func runChild(parent int) {
 		return
 	}
 	f.level.Set(first.Level)
+	f.family.trail = first.Trail
 	manager.Protect()
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
-	go f.listen(messages, os.NewFile(trailFD, "trail"), first.Trail, stop)
+	go f.listen(messages, os.NewFile(trailFD, "trail"), stop)
 	err = runForProgram(ctx, *first.Settings, f)
 	<-f.out.send(toProgram{Ended: err.Error()})
 }

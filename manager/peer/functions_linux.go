@@ -18,6 +18,7 @@ import (
 
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/host/firstprocess"
+	"github.com/regent/regent/internal/host/procinfo"
 	"github.com/regent/regent/manager"
 )
 
@@ -55,7 +56,7 @@ func newFunctions(pid int, out *outbox, stderr *os.File) *functions {
 }
 
 // listen returns when the program is gone. The kernel closes the socket after its last thread has ended, also at an exec.
-func (f *functions) listen(messages *json.Decoder, trail io.Reader, inode uint64, stop func()) {
+func (f *functions) listen(messages *json.Decoder, trail io.Reader, stop func()) {
 	for {
 		var m toNode
 		err := messages.Decode(&m)
@@ -78,7 +79,7 @@ func (f *functions) listen(messages *json.Decoder, trail io.Reader, inode uint64
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if len(f.calls) > 0 {
-		f.family.end(trail, inode)
+		f.family.end(trail)
 	}
 	close(f.gone)
 	for _, c := range f.calls {
@@ -97,7 +98,7 @@ func (f *functions) begin(s manager.Start) *call {
 		return c
 	}
 	if len(f.calls) == 0 {
-		f.family = family{older: below(f.pid)}
+		f.family.begin()
 	}
 	f.calls[c.id] = c
 	f.out.send(toProgram{Begin: &beginning{Call: c.id, Start: s, NATSURL: s.NATS.URL}})
@@ -168,7 +169,7 @@ func (f *functions) lookAtFamily() {
 	if !f.anyRuns() {
 		return
 	}
-	now := below(f.pid)
+	now := procinfo.Children(f.pid)
 	if os.Getppid() != f.pid { // another process may have the ID by now
 		return
 	}
@@ -191,7 +192,9 @@ func (f *functions) hold(ctx context.Context) (err error) {
 		if f.release, err = hold(ctx, f.pid); err != nil {
 			return err
 		}
-		f.stopped = stopSubprocesses(f.pid)
+		f.mu.Lock()
+		f.stopped = stopSubprocesses(f.pid, &f.family)
+		f.mu.Unlock()
 	}
 	f.holders++
 	return nil

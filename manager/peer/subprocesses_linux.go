@@ -6,7 +6,7 @@ package peer
 //   - They stand still with the program, and die with it if the node kills it then.
 //   - When the program ends while a function runs, the node kills those that have begun meanwhile. It knows them from a look
 //     in each second, and by the trail: a socket that they inherit. Either way alone would miss some.
-//   - The node reports the end of the function only when they are gone, and the trail has closed. Otherwise the lease runs out.
+//   - The node reports the end of the function only when they are gone. Otherwise the lease runs out.
 
 import (
 	"context"
@@ -44,10 +44,12 @@ func passOn(trail *os.File) {
 type subprocesses []int
 
 // stopSubprocesses needs a program that is held.
-func stopSubprocesses(program int) (stopped subprocesses) {
+func stopSubprocesses(program int, f *family) (stopped subprocesses) {
+	f.followTrail()
 	for complete := false; !complete; {
 		complete = true
-		for _, pid := range procinfo.Descendants(program, math.MaxInt)[1:] {
+		f.note(nil)
+		for _, pid := range append(f.pids(), procinfo.Descendants(program, math.MaxInt)[1:]...) {
 			if !isNode(pid) && !slices.Contains(stopped, pid) && unix.Kill(pid, unix.SIGSTOP) == nil {
 				stopped, complete = append(stopped, pid), false
 			}
@@ -65,27 +67,56 @@ func (s subprocesses) signal(signal unix.Signal) {
 // isNode also knows the nodes of the program's other clusters.
 func isNode(pid int) bool { return pid == os.Getpid() || procinfo.Name(pid) == firstprocess.NodeName }
 
-// family is what the node has seen of the program's subprocesses.
+// family has the subprocesses that the present functions may have started. Older ones, and their children, are none of them.
 type family struct {
-	older []samehost.Process // from before the present functions
+	trail uint64 // the inode
+	since uint64 // in the unit of Process.StartTime
 	seen  []samehost.Process
 }
 
-// below returns these processes and their descendants.
-func below(pids ...int) (all []samehost.Process) {
-	for _, top := range pids {
+func (f *family) begin() {
+	const ticksPerSecond = 100
+	var now unix.Timespec
+	_ = unix.ClockGettime(unix.CLOCK_BOOTTIME, &now) // without a time, no process is older
+	f.since, f.seen = uint64(now.Nano()/(1e9/ticksPerSecond)), nil
+}
+
+// note adds those of the processes that are not older, with their descendants. It keeps those that have lost their parents.
+func (f *family) note(pids []int) {
+	f.seen = slices.DeleteFunc(f.seen, func(p samehost.Process) bool { return !lives(p) })
+	for _, top := range slices.Concat(slices.DeleteFunc(pids, f.isOlder), f.pids()) {
 		for _, pid := range procinfo.Descendants(top, math.MaxInt) {
-			if p, err := samehost.Find(pid); err == nil && !isNode(pid) {
-				all = append(all, p)
+			if p, err := samehost.Find(pid); err == nil && !p.Gone() && !isNode(pid) && !slices.Contains(f.pids(), pid) {
+				f.seen = append(f.seen, p)
 			}
 		}
 	}
-	return all
 }
 
-// note keeps the processes that have lost their parents since the last look.
-func (f *family) note(now []samehost.Process) {
-	f.seen = append(slices.DeleteFunc(f.seen, func(p samehost.Process) bool { return has(now, p) || !lives(p) }), now...)
+// followTrail notes the processes that have the trail. It reports whether an older one is among them.
+func (f *family) followTrail() (hasOlder bool) {
+	all, _ := procinfo.All()
+	holders := slices.DeleteFunc(all, func(pid int) bool { return !procinfo.HasSocket(pid, map[uint64]bool{f.trail: true}) })
+	var spared []int
+	for _, pid := range holders {
+		if f.isOlder(pid) {
+			spared = append(spared, procinfo.Descendants(pid, math.MaxInt)...)
+		}
+	}
+	f.note(slices.DeleteFunc(holders, func(pid int) bool { return slices.Contains(spared, pid) }))
+	return len(spared) > 0
+}
+
+func (f *family) isOlder(pid int) bool {
+	p, err := samehost.Find(pid)
+	return err == nil && p.StartTime < f.since
+}
+
+func (f *family) pids() (all subprocesses) {
+	for _, p := range f.seen {
+		all = append(all, p.PID)
+	}
+	return all
 }
 
 func lives(p samehost.Process) bool {
@@ -93,32 +124,15 @@ func lives(p samehost.Process) bool {
 	return err == nil && now.StartTime == p.StartTime && !now.Gone()
 }
 
-func has(all []samehost.Process, p samehost.Process) bool {
-	return slices.ContainsFunc(all, func(other samehost.Process) bool { return other.PID == p.PID && other.StartTime == p.StartTime })
-}
-
-// end follows the end of the program. It returns when the subprocesses are gone, which may be never.
-func (f family) end(trail io.Reader, inode uint64) {
+// end follows the end of the program. It returns when the subprocesses are gone, which is never if one has another user.
+func (f *family) end(trail io.Reader) {
 	closed := async.Go(func() { _, _ = io.Copy(io.Discard, trail) })
 	for {
-		var tops []int
-		if !async.ReceiveWithin(context.Background(), closed, 10*time.Millisecond) {
-			pids, _ := procinfo.All()
-			tops = slices.DeleteFunc(pids, func(pid int) bool { return !procinfo.HasSocket(pid, map[uint64]bool{inode: true}) })
-		}
-		for _, p := range f.seen {
-			if !has(f.older, p) && lives(p) {
-				tops = append(tops, p.PID)
-			}
-		}
-		f.note(below(tops...))
-		left := slices.DeleteFunc(slices.Clone(f.seen), func(p samehost.Process) bool { return has(f.older, p) || !lives(p) })
-		if len(left) == 0 && async.Closed(closed) {
+		isExplained := async.ReceiveWithin(context.Background(), closed, 10*time.Millisecond) || f.followTrail()
+		if f.note(nil); isExplained && len(f.seen) == 0 {
 			return
 		}
-		for _, p := range left {
-			_ = unix.Kill(p.PID, unix.SIGKILL) // if it has another user, the lease must do
-		}
+		f.pids().signal(unix.SIGKILL)
 		time.Sleep(10 * time.Millisecond)
 	}
 }

@@ -5,6 +5,7 @@ package config
 import (
 	"errors"
 	"io/fs"
+	"reflect"
 	"time"
 )
 
@@ -14,6 +15,11 @@ type origin struct {
 	params []Param
 	hosts  map[string]string // see OverrideHosts
 	read   contents
+}
+
+func (o origin) isLike(other origin) bool {
+	o.read, other.read = nil, nil
+	return reflect.DeepEqual(o, other)
 }
 
 // contents has each file that a load has tried to read.
@@ -50,7 +56,7 @@ func (c *Config) RemoteApplyFile() string { return c.at.remoteApply.File }
 func (c *Config) LoadAgain(read Reader, zones func(string) (*time.Location, error), earlier ...*Config) (*Config, error) {
 	read = readOnce(read)
 	for _, e := range earlier {
-		if e != nil && e.at.origin.read.areUnchanged(read) {
+		if e != nil && e.at.origin.isLike(c.at.origin) && e.at.origin.read.areUnchanged(read) {
 			return e, nil
 		}
 	}

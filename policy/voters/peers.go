@@ -34,6 +34,15 @@ func (r Roster) ForPeers(self node.Name, peers []node.Name) []node.Name {
 	return want
 }
 
+// AskedFor returns whose lists count. The present voters have a say only if there would be fewer of them.
+// A replacement must not wait until they are down, because the quorum may need them.
+func (r Roster) AskedFor(peers []node.Name) []node.Name {
+	if CountFor(len(peers)) < len(r.Voters) {
+		return slices.Concat(peers, without(r.Voters, peers))
+	}
+	return peers
+}
+
 // PeerList is the answer of a peer or a voter to the question for its sorted list.
 type PeerList struct {
 	Of    node.Name

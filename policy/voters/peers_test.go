@@ -52,3 +52,13 @@ func TestOnePeerCanNotTakeTheVotesFromTheOthers(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAShrinkingListAsksTheOldVoters(t *testing.T) {
+	r := Roster{Voters: []node.Name{"a@h", "b@h", "c@h"}}
+	if got := List(r.AskedFor([]node.Name{"a@h"})); got != "a@h, b@h, c@h" {
+		t.Errorf("one peer asks %s", got)
+	}
+	if got := List(r.AskedFor([]node.Name{"a@h", "d@h", "e@h"})); got != "a@h, d@h, e@h" {
+		t.Errorf("three peers ask %s", got)
+	}
+}

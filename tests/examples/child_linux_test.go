@@ -351,3 +351,18 @@ func TestTheNodeStaysInAProgramThatItCouldNotHold(t *testing.T) {
 	k.programs[0].Says("the node runs inside this program", "ptrace")
 	k.awaitCalls(0, 1)
 }
+
+func TestACrashSparesAnOlderProcess(t *testing.T) {
+	k := newTickers(t, "AGENT=100", "LEASE=20s")
+	k.start(0, 1)
+	k.awaitCalls(0, 1)
+	agent, node := k.childOf(0, "sleep"), k.childOf(0, "Regent-peer")
+	for _, pid := range append(procinfo.Children(node), agent) {
+		t.Cleanup(func() { _ = syscall.Kill(pid, syscall.SIGKILL) })
+	}
+	k.programs[0].Signal(syscall.SIGKILL)
+	wait.For(t, "the node ends", func() bool { return !hasState(node, "S") && !hasState(node, "R") && !hasState(node, "D") })
+	if !hasState(agent, "S") {
+		t.Error("the node has killed a process that no function has started")
+	}
+}

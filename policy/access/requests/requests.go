@@ -5,6 +5,6 @@ package requests
 // The requests in one second that a node allows each login. Commands keep to these limits.
 const (
 	CommandRate = 10 // with one verb
-	CookieRate  = 50 // in its place, when "regent apply" starts, stops or moves apps with the cookie
+	CookieRate  = 40 // in its place, when "regent apply" starts, stops or moves apps with the cookie
 	StatusRate  = 100
 )

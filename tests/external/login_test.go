@@ -153,7 +153,7 @@ func TestUsageErrorsNeedNoServer(t *testing.T) {
 		"TLS key alone":        {"--server", "nats://127.0.0.1:1", "--tlskey", w.Write("key.pem", "x")},
 		"no CA":                {"--server", "nats://127.0.0.1:1", "--tlsca", w.Write("ca.pem", "x")},
 		"other cookie missing": {"--server", "nats://127.0.0.1:1", "--also-cookie-file", w.File("none")},
-		"short lease":          {"--server", "nats://127.0.0.1:1", "--config", w.Write("short.yaml", "lease: 4s\n")},
+		"short lease":          {"--server", "nats://127.0.0.1:1", "--config", w.Write("short.yaml", "lease: 2s\n")},
 	} {
 		t.Run(name, func(t *testing.T) {
 			flags := append([]string{"node", "--sname", "node1@lxw", "--config", w.File("cluster.yaml")}, flags...)

@@ -24,6 +24,9 @@ const (
 
 // onlyQueues reports whether the app's next decision depends on nothing but its queue. In doubt, it says no.
 func (m *Machine) onlyQueues(a *app) bool {
+	if a.run == nil && a.home() == m.cfg.Self && m.isDrained(m.cfg.Self) { // the drain may begin to count meanwhile: see drainSettles
+		return false
+	}
 	return a.queue.reason != notQueued && !a.waits && !m.hasCommands(a) && m.joined(a) == nil && len(a.After) == 0 &&
 		(a.run == nil && a.claim == nil || a.run.works())
 }

@@ -57,7 +57,8 @@ func (db busyDatabase) measure(t *testing.T) []string {
 
 	c.startEmpty(t, 0)
 	pause := time.Second * time.Duration(1+db.gigabytes/2.5)
-	app := fmt.Sprintf("  %s: {%s, copy_every: 10s, copy_pause: %v, nodes: [regent@a, regent@b], nats: false}\n", db.name(), db.apps[0].keys, pause)
+	every := max(10*time.Second, 4*pause) // regent refuses a pause of more than a quarter of the time
+	app := fmt.Sprintf("  %s: {%s, copy_every: %v, copy_pause: %v, nodes: [regent@a, regent@b], nats: false}\n", db.name(), db.apps[0].keys, every, pause)
 	c.a.run(t, "sudo regent apply --yes --data-from "+db.name()+"=a /dev/stdin || true", benchHead, app) // the first copy may outlast its wait
 	const warmUps, rounds = 3, 3
 	for range warmUps { // the shadow and the spares are made

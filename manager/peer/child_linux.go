@@ -110,7 +110,8 @@ func runUntilOrphaned(ctx context.Context, v *viewer, f *functions) (_ manager.E
 			return
 		case <-f.gone:
 		case <-f.stillAndIdle:
-			why, wasIdle = "stands still", true
+			why = "stands still"
+			wasIdle = true
 		}
 		v.node.Unstable().Note(audit.Event{Type: audit.Command, Node: v.node.Name(), Warning: true, Detail: "the node stops, because its program " + why})
 	})

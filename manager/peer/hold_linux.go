@@ -111,7 +111,8 @@ func (t *tracer) stop(id int) error {
 	case status>>16 == unix.PTRACE_EVENT_STOP:
 		th.isStill = true
 	default:
-		th.isStill, th.signal = true, status.StopSignal()
+		th.isStill = true
+		th.signal = status.StopSignal()
 	}
 	return err
 }

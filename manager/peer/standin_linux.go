@@ -78,7 +78,8 @@ func (s *standIn) begin(ctx context.Context) *call {
 	if s.canceled {
 		go s.log.Info("the function is called again, because no other peer has taken it") // the program's logger may block
 	}
-	s.call, s.canceled = s.functions.begin(s.start), false
+	s.call = s.functions.begin(s.start)
+	s.canceled = false
 	return s.call
 }
 

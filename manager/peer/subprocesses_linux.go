@@ -7,6 +7,7 @@ package peer
 //   - When the program ends while a function runs, the node kills those that have begun meanwhile. It knows them from a look
 //     in each second, and by the trail: a socket that they inherit. Either way alone would miss some.
 //   - The node reports the end of the function only when they are gone. Otherwise the lease runs out.
+//   - If the node dies first, the kernel kills those that the program has seen: see tether_linux.go.
 
 import (
 	"context"
@@ -51,7 +52,8 @@ func stopSubprocesses(program int, f *family) (stopped subprocesses) {
 		f.note(nil)
 		for _, pid := range append(f.pids(), procinfo.Descendants(program, math.MaxInt)[1:]...) {
 			if !isNode(pid) && !slices.Contains(stopped, pid) && unix.Kill(pid, unix.SIGSTOP) == nil {
-				stopped, complete = append(stopped, pid), false
+				stopped = append(stopped, pid)
+				complete = false
 			}
 		}
 	}
@@ -78,7 +80,8 @@ func (f *family) begin() {
 	const ticksPerSecond = 100
 	var now unix.Timespec
 	_ = unix.ClockGettime(unix.CLOCK_BOOTTIME, &now) // without a time, no process is older
-	f.since, f.seen = uint64(now.Nano()/(1e9/ticksPerSecond)), nil
+	f.since = uint64(now.Nano() / (1e9 / ticksPerSecond))
+	f.seen = nil
 }
 
 // note adds those of the processes that are not older, with their descendants. It keeps those that have lost their parents.
@@ -129,7 +132,8 @@ func (f *family) end(trail io.Reader) {
 	closed := async.Go(func() { _, _ = io.Copy(io.Discard, trail) })
 	for {
 		isExplained := async.ReceiveWithin(context.Background(), closed, 10*time.Millisecond) || f.followTrail()
-		if f.note(nil); isExplained && len(f.seen) == 0 {
+		f.note(nil)
+		if isExplained && len(f.seen) == 0 {
 			return
 		}
 		f.pids().signal(unix.SIGKILL)

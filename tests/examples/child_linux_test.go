@@ -330,6 +330,48 @@ func TestACrashEndsTheSubprocessesBeforeTheFailover(t *testing.T) {
 	}
 }
 
+// Here no node is left that could kill the subprocess.
+func TestASubprocessDiesWithTheNode(t *testing.T) {
+	k := newTickers(t, "WORKER=1000", "CLOSE=yes")
+	k.start(0, 1)
+	k.awaitCalls(0, 1)
+	worker := k.childOf(0, "sleep")
+	t.Cleanup(func() { _ = syscall.Kill(worker, syscall.SIGKILL) })
+	wait.For(t, "the program has seen its subprocess", func() bool { return k.tethers(0) == 1 })
+	k.signalNode(0, syscall.SIGKILL)
+	wait.For(t, "the subprocess ends", func() bool { return !hasState(worker, "S") })
+}
+
+// A program that has started a process in a function, and ends in order, leaves that process alone.
+func TestASubprocessOutlivesAPlannedStop(t *testing.T) {
+	k := newTickers(t, "WORKER=1000")
+	k.start(0, 1)
+	k.awaitCalls(0, 1)
+	worker := k.childOf(0, "sleep")
+	t.Cleanup(func() { _ = syscall.Kill(worker, syscall.SIGKILL) })
+	wait.For(t, "the program has seen its subprocess", func() bool { return k.tethers(0) == 1 })
+	k.programs[0].Terminate()
+	if !hasState(worker, "S") {
+		t.Error("the subprocess has ended")
+	}
+}
+
+// tethers counts the pairs of sockets that send a signal when they close.
+func (k *tickers) tethers(i int) int {
+	program := fmt.Sprint("/proc/", k.programs[i].Cmd.Process.Pid)
+	files, _ := os.ReadDir(program + "/fd") // the program may have ended
+	ends := 0
+	for _, f := range files {
+		info, _ := os.ReadFile(program + "/fdinfo/" + f.Name())
+		var position, flags int
+		_, _ = fmt.Sscanf(string(info), "pos:%d\nflags:%o", &position, &flags) // the file may be closed by now
+		if flags&syscall.O_ASYNC != 0 && flags&syscall.O_RDWR != 0 {
+			ends++
+		}
+	}
+	return ends / 2
+}
+
 func TestAStandbyThatStandsStillLeavesAndReturns(t *testing.T) {
 	rig.Slow(t)
 	k := newTickers(t)

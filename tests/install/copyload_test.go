@@ -109,7 +109,8 @@ func TestCopiesOnSlowDisks(t *testing.T) {
 	l.undisturbed(t, func() {
 		l.add(t, "large", 150)
 		l.awaitFile(t, "large")
-		// rsync writes the whole file again, and no network slows it down.
+		// The standbys write the whole file again, and no network slows them down. A patch counts each megabyte of that.
+		// rsync can't be paused in time on a busy machine, so this fails at times if it gets the file.
 		l.a.asRoot(t, "echo more >>/srv/www/large")
 		l.add(t, "small", 1)
 		l.awaitFile(t, "small")

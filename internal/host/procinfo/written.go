@@ -25,8 +25,8 @@ var sharedByFUSE = []string{"sshfs", "glusterfs", "ceph-fuse", "rclone", "s3fs",
 
 // IsShared is IsRemote for the question whether files would stay behind. There, the safe guess about FUSE is the opposite.
 func (m Mount) IsShared() bool {
-	driver, isFUSE := strings.CutPrefix(m.Type, "fuse.")
-	return m.IsRemote() && (!isFUSE || slices.Contains(sharedByFUSE, driver))
+	kind, driver, _ := strings.Cut(m.Type, ".")
+	return m.IsRemote() && (kind != "fuse" || slices.Contains(sharedByFUSE, driver))
 }
 
 // fleetingTypes has the file systems whose files end with the boot, or that only lead to others.

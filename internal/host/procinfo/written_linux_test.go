@@ -57,7 +57,7 @@ func TestASharedMappingCountsAsWriting(t *testing.T) {
 }
 
 func TestFilesOnAnUnknownFUSEDriverStayBehind(t *testing.T) {
-	for kind, isLocal := range map[string]bool{"ext4": true, "fuse.mergerfs": true, "fuse.sshfs": false, "nfs4": false, "tmpfs": false} {
+	for kind, isLocal := range map[string]bool{"ext4": true, "fuse": true, "fuse.mergerfs": true, "fuse.sshfs": false, "nfs4": false, "tmpfs": false} {
 		if got := (Mount{Type: kind}).IsLocalDisk(); got != isLocal {
 			t.Errorf("%s: got %v", kind, got)
 		}

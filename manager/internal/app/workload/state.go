@@ -4,6 +4,8 @@ package workload
 
 import (
 	"context"
+	"errors"
+	"io"
 	"io/fs"
 	"maps"
 	"os"
@@ -14,6 +16,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/regent/regent/internal/host/disk"
@@ -142,16 +145,35 @@ func (s *stateSearch) find(ctx context.Context) []string {
 		if !filepath.IsAbs(place) || within(s.covered, place) || !s.stays(target) {
 			continue
 		}
-		if info, err := os.Stat(target); err == nil && hasContent(info) {
+		tree := s.read(ctx, trap.Tree{Dir: target}, nil, nil)
+		if ctx.Err() != nil || mayHaveUnlistedState(target) { // only a whole look can show that the state is gone
 			dirs = append(dirs, place)
 		} else {
-			sight.Trees = append(sight.Trees, s.read(ctx, trap.Tree{Dir: target}, nil, nil))
+			sight.Trees = append(sight.Trees, tree)
 		}
 	}
 	for _, dir := range sight.State() {
 		dirs = append(dirs, strings.Replace(dir, "/var/lib/private/", "/var/lib/", 1)) // the key names the link of DynamicUser=
 	}
 	return dirs
+}
+
+// mayHaveUnlistedState reports whether a path is a file with content, or can't be read.
+func mayHaveUnlistedState(path string) bool {
+	info, err := os.Stat(path)
+	if err != nil {
+		return !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ENOTDIR)
+	}
+	if !info.IsDir() {
+		return hasContent(info)
+	}
+	dir, err := os.Open(path)
+	if err != nil {
+		return true
+	}
+	defer func() { _ = dir.Close() }()
+	_, err = dir.ReadDir(1)
+	return err != nil && err != io.EOF
 }
 
 // HasOpenState reports whether the app writes to state outside these directories. It asks neither systemd nor Docker.

@@ -1,0 +1,48 @@
+package workload
+
+import (
+	"context"
+	"os"
+	"slices"
+	"testing"
+
+	"github.com/regent/regent/internal/host/disk"
+	"github.com/regent/regent/internal/host/procinfo"
+	systemdunit "github.com/regent/regent/manager/internal/resource/unit"
+	"github.com/regent/regent/policy/config"
+)
+
+// If the node forgot the state, the app could fail over without it.
+func TestOnlyAWholeLookForgetsState(t *testing.T) {
+	top := disk.WithoutLinks(t.TempDir())
+	files, err := config.Load(func(string) ([]byte, error) { return []byte("apps: {app: {command: [shop]}}"), nil }, "c.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	localDisk := func() []procinfo.Mount { return []procinfo.Mount{{Path: "/", Type: "ext4"}} }
+	app := Definition{App: files.Apps[0], Config: files, MountTable: localDisk}
+	if err := os.Mkdir(top+"/empty", 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Symlink("unreadable", top+"/unreadable"); err != nil { // even root gets an error
+		t.Fatal(err)
+	}
+	tooLate, cancel := context.WithCancel(t.Context())
+	cancel()
+
+	for _, c := range []struct {
+		name, dir string
+		ctx       context.Context
+		isKept    bool
+	}{
+		{"emptied", "/empty", t.Context(), false},
+		{"deleted", "/deleted", t.Context(), false},
+		{"out of time", "/empty", tooLate, true},
+		{"unreadable", "/unreadable", t.Context(), true},
+	} {
+		found := app.newStateSearch(Traces{Found: []string{top + c.dir}}, systemdunit.Outline{}).find(c.ctx)
+		if slices.Contains(found, top+c.dir) != c.isKept {
+			t.Errorf("%s: the state is %v", c.name, found)
+		}
+	}
+}

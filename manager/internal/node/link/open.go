@@ -11,7 +11,7 @@ import (
 
 const (
 	openCheck   = 5 * time.Second
-	openRecheck = time.Minute // a reload of the servers' settings need not end the connection
+	openRecheck = time.Minute // a question may get no answer, and a reload of the servers' settings need not end the connection
 )
 
 // WatchOpenServers reports each change of isOpen, until ctx ends.
@@ -21,7 +21,7 @@ func (c *Connections) WatchOpenServers(ctx context.Context, report func(open boo
 	var reconnects uint64
 	for {
 		count := c.Reconnects()
-		isDue := askedAt.IsZero() || count != reconnects || open && time.Since(askedAt) > openRecheck
+		isDue := askedAt.IsZero() || count != reconnects || time.Since(askedAt) > openRecheck
 		if isDue && c.NATS().IsConnected() {
 			askedAt, reconnects = time.Now(), count
 			if now := c.isOpen(ctx); now != open {

@@ -5,6 +5,7 @@ package install
 // How long do many units take? "make bench-units" runs this file and benchidle_test.go.
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"os"
@@ -53,10 +54,10 @@ func (c *cluster) startEmpty(t *testing.T, n int) {
 	c.hub.asRoot(t, units)
 	cookie := c.hub.asRoot(t, "cat cookie")
 	for _, m := range c.all {
-		m.asRoot(t, units+fmt.Sprintf(`dpkg -i regent_*.deb
+		m.asRoot(t, units+fmt.Sprintf(`dpkg -i %s
 			echo %s | install -m 400 /dev/stdin /etc/regent/cookie
 			echo '%s' >/etc/regent/cluster.yaml
-			systemctl enable --now regent`, cookie, c.topLevel+benchHead))
+			systemctl enable --now regent`, cmp.Or(c.deb, "regent_*.deb"), cookie, c.topLevel+benchHead))
 	}
 	c.awaitCalm(t)
 }

@@ -103,6 +103,7 @@ type cluster struct {
 	all          []*machine
 	program      string
 	topLevel     string  // more lines for the file of startEmpty
+	deb          string  // for startEmpty; empty: the new package
 	client       *client // nil: the app has no address
 }
 

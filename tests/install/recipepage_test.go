@@ -40,14 +40,18 @@ func isDebian12() bool {
 
 // printedRecipes reads the recipes for the system of the machines. Each case is the beginning of a further sentence to follow, such as "For Valkey".
 func printedRecipes(t *testing.T, cases ...string) map[string]printedRecipe {
-	if isDebian12() {
-		cases = append(cases, "On Debian 12")
-	}
 	sections := strings.Split(read(t, "docs/recipes.md"), "\n## ")[1:]
 	for section := range strings.SplitSeq(read(t, "docs/erlang.md"), "\n## ") {
 		if recipeLoss.MatchString(section) {
 			sections = append(sections, section)
 		}
+	}
+	return parseRecipes(t, sections, cases...)
+}
+
+func parseRecipes(t *testing.T, sections []string, cases ...string) map[string]printedRecipe {
+	if isDebian12() {
+		cases = append(cases, "On Debian 12")
 	}
 	recipes := map[string]printedRecipe{}
 	for _, section := range sections {

@@ -169,7 +169,7 @@ func (f *finder) setAside(a *status.App, c status.Candidate) {
 	if c.Copy.AsideBytes > 0 {
 		t.Text += fmt.Sprintf(" (%s)", appdata.SizeWords(asideBytes(f.Document, a, c.Node)))
 	} else { // a node of 0.6.0 can't answer that command
-		t.Text += ", in " + c.Copy.Aside
+		t.Text += ", in " + strings.TrimSuffix(c.Copy.Aside+", "+c.Copy.AsideRest, ", ")
 	}
 	if c.Copy.AsideCrowds {
 		t.Kind = trouble.AsideCrowds

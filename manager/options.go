@@ -225,7 +225,8 @@ func newPlan(o *Options) (p plan, err error) {
 func (o *Options) withGrace(l policy.Lease) (policy.Lease, error) {
 	count := o.Config.Commands() + len(o.Apps)
 	if l.ShortIsDefault && (len(o.Apps) > 0 || o.Grace > 0) { // busy goroutines would delay the pulses, and nothing can freeze them
-		l.Short, l.ShortIsDefault = 0, false
+		l.Short = 0
+		l.ShortIsDefault = false
 	}
 	if o.Grace == 0 {
 		return l.WithApps(count), nil

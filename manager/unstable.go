@@ -78,7 +78,7 @@ func (n unstableNode) URL() string {
 
 // Reload gives this node new definitions of its apps. New apps appear, and removed apps go unless they are started.
 // If an app runs here and its command, environment, user, checks, limits or cleanup have changed, the app restarts here.
-// reload returns when these apps run again. The result also names each change that is not applied, with what to do.
+// Reload returns when these apps run again. The result also names each change that is not applied, with what to do.
 //
 // After ErrConfig nothing has changed. After ErrStartFailed the changes are applied, but an app did not start again.
 // Don't change c afterwards.

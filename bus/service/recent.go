@@ -13,8 +13,9 @@ import (
 )
 
 const (
-	cheapMax  = 20 * time.Millisecond
-	gatherMax = 200 * time.Millisecond
+	cheapMax     = 20 * time.Millisecond  // a status of a small cluster takes less, so its commands never wait
+	gatherFactor = 4                      // the node then spends at most a quarter of its time on statuses
+	gatherMax    = 200 * time.Millisecond // a person hardly notices this delay
 )
 
 // Recent has the latest status that a Client has read for RecentStatus.
@@ -48,7 +49,7 @@ func (c Client) RecentStatus(ctx context.Context, n node.Name, after time.Time) 
 		return last.doc, nil
 	}
 	if last.took > cheapMax { // a costly status waits for more steps that it can serve
-		async.Sleep(ctx, time.Until(last.asked.Add(min(4*last.took, gatherMax))))
+		async.Sleep(ctx, time.Until(last.asked.Add(min(gatherFactor*last.took, gatherMax))))
 	}
 	asked := time.Now()
 	doc, err := c.Status(ctx, n)

@@ -57,7 +57,7 @@ func refuseUnbootable(reloads []nodePlan) error {
 		if p.Boot == nil {
 			continue
 		}
-		if refusal := p.Boot.Refusal(true); refusal != nil {
+		if refusal := p.Boot.Refusal(); refusal != nil {
 			err := usage("apply on "+string(p.node), "%w", refusal).WithHint("fix the file before that node restarts, and run the command again")
 			nodes, errs = append(nodes, p.node), append(errs, err)
 		}
@@ -89,7 +89,7 @@ func badFileStays(n node.Name, path string) error {
 func withWayBack(refusal error, reloads []nodePlan) error {
 	errs := []error{refusal}
 	for _, p := range reloads {
-		isBad := len(p.Errors) > 0 || p.Boot != nil && p.Boot.Refusal(true) != nil
+		isBad := len(p.Errors) > 0 || p.Boot != nil && p.Boot.Refusal() != nil
 		if isBad && p.Edited != "" {
 			errs = append(errs, badFileStays(p.node, p.Edited))
 		}

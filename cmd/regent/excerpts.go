@@ -12,7 +12,6 @@ import (
 	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/explain"
-	"github.com/regent/regent/policy/standby/rehearsal"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/policy/trouble"
 )
@@ -65,7 +64,7 @@ func (c *client) addLastLines(err error, began time.Time) {
 	var wanted []explain.WantedExcerpt
 	for _, name := range append(wordsOf(err.Error()), c.command.Flags().Args()...) {
 		if a := doc.FindApp(policy.App(name)); a != nil {
-			for _, member := range rehearsal.Group(a) {
+			for _, member := range a.Group() {
 				if m := doc.FindApp(member); m != nil {
 					wanted = append(wanted, explain.ExcerptsOfCommand(m, began)...)
 				}

@@ -105,7 +105,7 @@ func (f *rehearseFlags) rehearse(ctx context.Context, c *client) error {
 
 func rehearsalPlan(r rehearsal.Report, a *status.App) string {
 	var text strings.Builder
-	apps := status.Join(rehearsal.Group(a), ", ")
+	apps := status.Join(a.Group(), ", ")
 	fmt.Fprintf(&text, "The plan for %s on %s:\n", apps, r.Home)
 	for _, row := range r.Rows {
 		step := strings.TrimSuffix("move there, check, and move back; "+row.Text(), "; ")

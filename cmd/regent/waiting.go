@@ -140,7 +140,9 @@ func (w *waiter) watch(ctx context.Context, out io.Writer, endless bool) {
 		pause = noticeEvery
 		c, steps := w.current()
 		wasConnected = wasConnected || c != nil
-		if w.advances() || len(steps) == 0 && (c == nil || endless) || slices.ContainsFunc(steps, func(s *remote.Wait) bool { return s.ForUser }) {
+		isIdle := len(steps) == 0 && (c == nil || endless)
+		asksUser := slices.ContainsFunc(steps, func(s *remote.Wait) bool { return s.ForUser })
+		if w.advances() || isIdle || asksUser {
 			continue
 		}
 		s := w.subjectOf(steps)

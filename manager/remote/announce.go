@@ -10,7 +10,6 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/resource/announce"
-	"github.com/regent/regent/policy/standby/rehearsal"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -73,7 +72,7 @@ func announcers(doc *status.Document, app policy.App) (names []policy.App) {
 	if a == nil {
 		return nil
 	}
-	for _, name := range rehearsal.Group(a) {
+	for _, name := range a.Group() {
 		if member := doc.FindApp(name); member != nil && member.Announce != "" {
 			names = append(names, name)
 		}

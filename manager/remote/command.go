@@ -88,8 +88,7 @@ func (c *Command) askAny(ctx context.Context, doc *status.Document, r service.Re
 
 // statusAfter asks the node that has taken the request of askAny, because the others may lag. It returns nil if that node does not answer.
 func (c *Command) statusAfter(ctx context.Context, before *status.Document) *status.Document {
-	after, _ := c.FirstStatus(ctx, []node.Name{explain.NodeForOrders(before)}, ReachMax)
-	return after
+	return c.sharedStatus(ctx, explain.NodeForOrders(before), ReachMax)
 }
 
 // sharedStatus returns a status that is newer than this call, or nil. Apply runs many steps at once, and one status can serve them all.

@@ -24,7 +24,7 @@ func (start) do(ctx context.Context, o *Order) error {
 	if err := o.c.askAny(ctx, o.Before, o.request()); err != nil {
 		return err
 	}
-	after := o.c.sharedStatus(ctx, explain.NodeForOrders(o.Before), ReachMax) // without it, the text is shorter
+	after := o.c.statusAfter(ctx, o.Before) // without it, the text is shorter
 	o.say("%s%s", startedText(o.App, after.FindApp(o.App)), runningMembersText(after, o.App))
 	return nil
 }

@@ -35,7 +35,7 @@ func (c *Command) withFreshSettings(ctx context.Context, doc *status.Document, f
 			continue
 		}
 		for _, n := range slices.Concat(a.Nodes...) {
-			if l := (look{rehearsal.Group(a)[0], n}); doc.FindNode(n).State == status.NodeUp && !slices.Contains(looks, l) {
+			if l := (look{a.Group()[0], n}); doc.FindNode(n).State == status.NodeUp && !slices.Contains(looks, l) {
 				looks = append(looks, l)
 			}
 		}

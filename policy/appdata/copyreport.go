@@ -53,11 +53,6 @@ func (r CopyReport) WithAsides(all []Aside) CopyReport {
 		r.AsideBytes += a.Bytes
 		r.AsideCrowds = r.AsideCrowds || a.RoomIsShort
 	}
-	return r.WithAside(paths)
-}
-
-// WithAside names such directories. A first set-up leaves one for each directory of the data.
-func (r CopyReport) WithAside(paths []string) CopyReport {
 	if len(paths) == 0 {
 		return r
 	}

@@ -45,7 +45,7 @@ func (r Record) lossOf(s Start, f Found) Loss {
 	last, known := r.Dirs[f.Name]
 	latest := r.latest(f)
 	loss := Loss{App: r.App, Dir: f.Name, Holder: latest.Node, Start: latest.Start, To: s.Now}
-	if !known || f.Stamp.ID == last.ID && !f.hasLostItsFiles() {
+	if !known || f.Stamp.ID == last.ID && !f.HasLostItsFiles() {
 		loss.From = f.Stamp.Time
 	}
 	if last.Final != 0 {
@@ -65,7 +65,7 @@ func (r Record) lacksWrites(self node.Name, f Found) bool {
 	_, known := r.Dirs[f.Name]
 	lag, _ := r.lag(f)
 	switch {
-	case f.hasLostItsFiles() && r.holder(f) != self:
+	case f.HasLostItsFiles() && r.holder(f) != self:
 		return true
 	case r.hasFinalStamp(f):
 		return false

@@ -43,7 +43,7 @@ func Offer(r Record, m Moment, found []Found) (offered []Entry, _ error) {
 			return nil, fmt.Errorf("%s is not known to have the latest data", f.Name)
 		case last.Empty && f.IsBlank():
 			offered = append(offered, last)
-		case f.Stamp.Node != m.Node || r.flaw(f) != "" || lag > 0 || f.hasLostItsFiles():
+		case f.Stamp.Node != m.Node || r.flaw(f) != "" || lag > 0 || f.HasLostItsFiles():
 			return nil, fmt.Errorf("%s %w", f.Name, ErrAltered)
 		case r.hasFinalStamp(f) && !m.InUse:
 			offered = append(offered, Entry{Stamp: f.Stamp})

@@ -58,7 +58,7 @@ func Judge(r Record, self node.Name, found []Found) Report {
 	r, found = AsSeen(r, found)
 	report := Report{State: Fit, IsCopy: true}
 	for _, f := range found {
-		if _, known := r.Dirs[f.Name]; !known && (f.IsBlank() || f.hasLostItsFiles()) && r.Accepted == "" {
+		if _, known := r.Dirs[f.Name]; !known && (f.IsBlank() || f.HasLostItsFiles()) && r.Accepted == "" {
 			report.Blank, report.Late = report.Blank+1, f.Late && f.IsBlank()
 		}
 		if f.Late && f.IsBlank() { // only the start can judge it

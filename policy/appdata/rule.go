@@ -63,7 +63,7 @@ func Renamed(r Record, found []Found) Record {
 // lag returns how far a directory is behind the owner's last stamp. ok is false if it is no copy of that owner's data.
 func (r Record) lag(f Found) (lag time.Duration, ok bool) {
 	last, known := r.Dirs[f.Name]
-	if !known || f.Stamp.ID != last.ID || !f.Stamp.SameOwner(last.Stamp) && !r.isAhead(f.Stamp, last) && !r.isAncestor(f) || f.hasLostItsFiles() {
+	if !known || f.Stamp.ID != last.ID || !f.Stamp.SameOwner(last.Stamp) && !r.isAhead(f.Stamp, last) && !r.isAncestor(f) || f.HasLostItsFiles() {
 		return 0, false
 	}
 	return time.Duration(max(last.Age-f.Stamp.Age, 0)), true
@@ -90,14 +90,14 @@ func (r Record) refusal(self node.Name, f Found) error {
 	if flaw := r.flaw(f); known && flaw != "" {
 		return fault.WrongData.Mark(fmt.Errorf("%s %s. "+lastOn+" %s", f.Name, flaw, last.Node))
 	}
-	if owner := cmp.Or(last.Node, f.Stamp.Node); f.hasLostItsFiles() && (owner != self || f.Stamp.Node != self) {
+	if owner := cmp.Or(last.Node, f.Stamp.Node); f.HasLostItsFiles() && (owner != self || f.Stamp.Node != self) {
 		return fault.WrongData.Mark(fmt.Errorf("%s has lost its files, and has only the stamp. "+lastOn+" %s", f.Name, owner))
 	}
 	return nil
 }
 
-// hasLostItsFiles reports whether a copy was emptied after its stamp. On the last owner, and on a mount, the app may have done that.
-func (f Found) hasLostItsFiles() bool { return f.Empty && !f.IsBlank() && !f.Stamp.Bare && !f.Mount }
+// HasLostItsFiles reports whether a copy was emptied after its stamp. On the last owner, and on a mount, the app may have done that.
+func (f Found) HasLostItsFiles() bool { return f.Empty && !f.IsBlank() && !f.Stamp.Bare && !f.Mount }
 
 // flaw compares a directory with its entry.
 func (r Record) flaw(f Found) string {

@@ -31,7 +31,7 @@ type Request struct {
 	Ticket  string `json:"ticket,omitempty"`
 	Command string `json:"command,omitempty"` // a random name of this run of the command
 	Base    string `json:"base,omitempty"`    // Install: the Present of the check
-	Judges  bool   `json:"judges,omitempty"`  // Check: the command reads Answer.Boot; one of version 0.4.0 does not
+	Judges  bool   `json:"judges,omitempty"`  // Check: always set, or a node of 0.6.0 would refuse what the command may overrule
 	File    []byte `json:"-"`                 // Check, Install and Undo
 }
 

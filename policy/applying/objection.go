@@ -67,13 +67,10 @@ func WithCause(t Trial, cause string) Trial {
 	return t
 }
 
-// Refusal returns the objections that the command may not overrule. That is all of them, unless it judges them itself.
-func (t Trial) Refusal(judges bool) error {
+// Refusal returns the objections that the command may not overrule. It judges the others itself.
+func (t Trial) Refusal() error {
 	if causes := t.Causes(false, nil); len(causes) > 0 {
 		return errors.New("the node could not boot with the file: " + strings.Join(causes, "; "))
-	}
-	if causes := t.Causes(true, nil); len(causes) > 0 && !judges {
-		return fmt.Errorf("the next boot may fail: %s. If the change is planned, run the command of this node's version with --%s", strings.Join(causes, "; "), UntriedFlag)
 	}
 	return nil
 }

@@ -13,9 +13,9 @@ import (
 
 func verdict(t Trial) string {
 	switch {
-	case t.Refusal(true) != nil:
+	case t.Refusal() != nil:
 		return "refused"
-	case t.Refusal(false) != nil:
+	case len(t.Causes(true, nil)) > 0:
 		return "untried"
 	}
 	return "boots"

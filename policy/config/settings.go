@@ -164,7 +164,7 @@ func (p *Printer) Compared(c *Config, self node.Name, lease policy.Lease) Settin
 	}
 	apps := slices.DeleteFunc(slices.Clone(c.Apps), func(a App) bool { return !a.Defined() })
 	texts := convert(apps, func(a App) string {
-		a.StopTimeoutGiven, a.RestartGiven = true, true // nodes of version 0.2.0 hash the defaults, too
+		a.StopTimeoutGiven, a.RestartGiven = true, true // the hashes must equal those of 0.6.0, which have the defaults too
 		return printMap(p.compared.of(a), plain)
 	})
 	if len(apps) > comparedAppsMax {

@@ -331,7 +331,7 @@ func (r Row) groupTitle(by string) string {
 // Changes reports whether the status will soon change by itself.
 func Changes(d *status.Document) bool {
 	return !d.Quorum.OK || slices.ContainsFunc(d.Apps, func(a status.App) bool {
-		return a.NextAttempt != 0 || isChanging(&a) || a.State == status.AppFrozen
+		return a.NextAttempt != 0 || a.IsChanging() || a.State == status.AppFrozen
 	})
 }
 

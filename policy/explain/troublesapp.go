@@ -41,7 +41,7 @@ func (f *finder) outage(a *status.App) {
 		return
 	case f.Lacks(a):
 		t.Kind = trouble.AppDown
-		if isChanging(a) {
+		if a.IsChanging() {
 			t.Kind = trouble.AppChanging
 		}
 		t.Text = fmt.Sprintf("%s %s", a.Name, f.outageWords(a))

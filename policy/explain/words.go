@@ -71,14 +71,10 @@ func toneOf(troubles trouble.List) Tone {
 
 // AppTone is Alarm if the app is down. It is Warning while its state changes, or if it has another trouble.
 func AppTone(d *status.Document, a *status.App) Tone {
-	if isChanging(a) {
+	if a.IsChanging() {
 		return Warning
 	}
 	return toneOf(appTroubles(d, a))
-}
-
-func isChanging(a *status.App) bool {
-	return a.State == status.AppStarting || a.State == status.AppStopping || a.State == status.AppFailingOver
 }
 
 // waitWords says in a few words what an app that does not run waits for.

@@ -138,7 +138,7 @@ const (
 	OpMarkHang  Op = "mark hang"
 	OpMarkClean Op = "mark clean"
 	OpMarkState Op = "mark state"
-	OpReassert  Op = "rule 6 re-assert" // "regent why" of older versions looks for this text
+	OpReassert  Op = "rule 6 re-assert" // stored events have this text
 	OpRecreate  Op = "recreate"
 	OpPermit    Op = "persist permission"
 	OpSpec      Op = "write specification"

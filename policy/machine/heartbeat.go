@@ -74,7 +74,7 @@ type Heartbeat struct {
 	WhyLong string          `json:"why_long,omitempty"` // why that lease does not hold; only for display
 	Unasked bool            `json:"unasked,omitempty"`  // that lease is only the default; only for display
 
-	// Only nodes of 0.6.0 read these: see previous.go.
+	// These are for nodes of 0.6.0: see previous.go.
 	Together   bool `json:"together,omitempty"`
 	Jobs       bool `json:"jobs,omitempty"`
 	JobsFollow bool `json:"jobs_follow,omitempty"`

@@ -1,7 +1,6 @@
 package machine
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -50,7 +49,6 @@ func (in Viewed) apply(m *Machine) {
 	if v.Identity != "" && !v.Identity.Same(b.identity) {
 		m.newBucket(v.Identity)
 	}
-	b.identity = cmp.Or(v.Identity, b.identity) // with the present creation time, for nodes of version 0.1.0
 	if v.Snapshot {
 		m.replaceMirror(v)
 	} else {

@@ -5,7 +5,7 @@ import "github.com/regent/regent/policy/status"
 // What does a rolling upgrade from 0.6.0 need? Delete this file when nodes of that version may no longer join.
 
 // flagFeatures sets the flags by which a node of 0.6.0 knows that this node is not older than itself. Without them it
-// refuses groups, schedules and orders, and so also the drain with which an upgrade begins. This version never reads them.
+// refuses groups, schedules and orders, and so also the drain with which an upgrade begins. This version reads them only in isTooOld.
 func (b *Heartbeat) flagFeatures() {
 	b.Together = true
 	b.Jobs = true

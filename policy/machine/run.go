@@ -438,9 +438,6 @@ func (m *Machine) emitRun(a *app, r *run, what audit.EventType, why string) {
 		Session: r.session, Claim: r.nonce, Run: uint64(r.id),
 	}
 	event.Warning = what == audit.AppFrozen || what == audit.AppExited && !a.crashes.Rerunning() && a.crashes.Summary().Last.Status != 0
-	if what != audit.AppFrozen && r.frost.IsStill() && !m.lease.Valid(m.now) {
-		event.Run = 0 // "regent verify" of version 0.3.0 would take the event for a sign of life
-	}
 	if what == audit.AppStarting && a.claim != nil {
 		event.From = a.claim.from
 	}

@@ -136,7 +136,7 @@ func (a *App) clone() App {
 	return c
 }
 
-// Group returns the apps that start, stop and move with this app, and the app itself.
+// Group returns the apps that start, stop and move with this app, and the app itself, in the order of their start.
 func (a *App) Group() []policy.App {
 	if len(a.Together) > 0 {
 		return a.Together

@@ -8,7 +8,12 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// IsFailedSingleton looks at the error, because a node of version 0.2.0 calls a failed command "stopped".
+// IsChanging reports whether the app starts, stops or fails over.
+func (a *App) IsChanging() bool {
+	return a.State == AppStarting || a.State == AppStopping || a.State == AppFailingOver
+}
+
+// IsFailedSingleton reports whether the command of "regent run" has ended with an error, and does not run again yet.
 func (a *App) IsFailedSingleton() bool { return a.Singleton && a.State != AppRunning && a.Error != "" }
 
 func (a *App) IsInterrupted() bool {

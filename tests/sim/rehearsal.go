@@ -92,7 +92,7 @@ func (w *World) newLead(app policy.App, standby *simNode) *lead {
 	if r := w.instanceOn(home, app); r == nil || r.epoch != rec.Owner.Epoch {
 		return nil
 	}
-	leg := rehearsal.Leg{Group: rehearsal.Group(viewOf(home).FindApp(app)), To: standby.name, After: rec.Owner.Epoch}
+	leg := rehearsal.Leg{Group: viewOf(home).FindApp(app).Group(), To: standby.name, After: rec.Owner.Epoch}
 	return &lead{Leg: leg, home: home, standby: standby, pid: home.pid, round: w.round.number, before: rec, started: map[policy.App]bool{}}
 }
 

@@ -48,7 +48,7 @@ var dataTeeth = []tooth{
 	dataTooth("a copy from before the last owner passes", "rule.go", "case !s.SameOwner(last.Stamp) && !r.isAncestor(f):", "case false:"),
 	dataTooth("a copy may lag for ever", "rule.go", "case lag > f.MaxLag:", "case false:"),
 	dataTooth("foreign data passes", "rule.go", "case s.ID != last.ID:", "case false:"),
-	dataTooth("a stamp without its files passes", "rule.go", "f.hasLostItsFiles() && (", "false && ("),
+	dataTooth("a stamp without its files passes", "rule.go", "f.HasLostItsFiles() && (", "false && ("),
 	dataTooth("a stop counts as lag", "rule.go", "min(s.Now, next.Time.Add(s.Unstamped))", "s.Now"),
 	dataTooth("a stamp without a record stays current", "rule.go", "r.isAhead(s, last):", "s.Since > last.Since:"),
 	dataTooth("a store that was set back refuses newer data", "rule.go", "r.isAhead(s, last):", "false:"),

@@ -118,7 +118,7 @@ func (o *owner) tryToBegin(ctx context.Context, epoch policy.Epoch, dirs []Dir) 
 		return err
 	}
 	// Begin has refused an emptied copy. This is the last owner's own directory.
-	if i := slices.IndexFunc(all, (*opened).isEmptied); i >= 0 && o.still.Load() && stored.Accepted == "" {
+	if i := slices.IndexFunc(all, (*opened).HasLostItsFiles); i >= 0 && o.still.Load() && stored.Accepted == "" {
 		return fmt.Errorf("%s has been emptied while the app does not run, so it gets no stamp", all[i].Name)
 	}
 	// A new owner's stamp would make old data look current, and only a write proves that the record was.
@@ -163,9 +163,6 @@ func (o *owner) tryToBegin(ctx context.Context, epoch policy.Epoch, dirs []Dir) 
 	o.epoch = epoch
 	return nil
 }
-
-// isEmptied reports whether only the stamp is left of a directory that had files.
-func (d *opened) isEmptied() bool { return d.Empty && !d.IsBlank() && !d.Stamp.Bare && !d.Mount }
 
 // stamp writes an entry into its directory, and notes it for the record.
 func (o *owner) stamp(ctx context.Context, dir *opened, e appdata.Entry) error {

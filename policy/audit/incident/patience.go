@@ -80,11 +80,7 @@ func patienceFor(d *status.Document, t trouble.Trouble, c care) time.Duration {
 
 func isOutage(k trouble.Kind) bool { return k == trouble.AppDown || k == trouble.AppChanging }
 
-func isUnderWay(a *status.App) bool { return isChanging(a) || a.State == status.AppWaiting }
-
-func isChanging(a *status.App) bool {
-	return a.State == status.AppStarting || a.State == status.AppStopping || a.State == status.AppFailingOver
-}
+func isUnderWay(a *status.App) bool { return a.IsChanging() || a.State == status.AppWaiting }
 
 func patienceForChange(d *status.Document, a *status.App, c care) time.Duration {
 	isLost := func(n node.Name) bool {
@@ -96,7 +92,7 @@ func patienceForChange(d *status.Document, a *status.App, c care) time.Duration 
 	}
 	var movers []*status.App // an app that waits is as patient as those for which it waits
 	for _, name := range awaitedBy(d, a) {
-		if b := d.FindApp(name); b != nil && isChanging(b) {
+		if b := d.FindApp(name); b != nil && b.IsChanging() {
 			movers = append(movers, b)
 		}
 	}

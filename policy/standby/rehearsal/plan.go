@@ -17,14 +17,6 @@ import (
 
 // May the app be rehearsed, and on which nodes?
 
-// Group returns the apps that move with an app, and the app itself, in the order of their start.
-func Group(a *status.App) []policy.App {
-	if len(a.Together) > 0 {
-		return a.Together
-	}
-	return []policy.App{a.Name}
-}
-
 // Standbys returns the nodes of the app's list other than its owner, best first.
 func Standbys(a *status.App) []node.Name {
 	return slices.DeleteFunc(slices.Concat(a.Nodes...), func(n node.Name) bool { return n == a.Node })
@@ -56,7 +48,7 @@ func Refusal(d *status.Document, a *status.App, on node.Name) string {
 	case on != "" && !slices.Contains(slices.Concat(a.Nodes...), on):
 		return fmt.Sprintf("%s is not in the list of %s", on, a.Name)
 	}
-	for _, name := range Group(a) {
+	for _, name := range a.Group() {
 		if why := unsettled(d, d.FindApp(name)); why != "" {
 			return fmt.Sprintf("%s %s. See: regent why %[1]s", name, status.OneLine(why))
 		}

@@ -18,7 +18,7 @@ func TestAProjectIsNotRehearsedOnWhatIsKnownToBeWrong(t *testing.T) {
 	if why := Refusal(d, a, ""); why != "" {
 		t.Errorf("refused: %s", why)
 	}
-	if b, c := Lack(d, Group(a), "b@h"), Lack(d, Group(a), "c@h"); !strings.Contains(b, "site.conf") || c != "" {
+	if b, c := Lack(d, a.Group(), "b@h"), Lack(d, a.Group(), "c@h"); !strings.Contains(b, "site.conf") || c != "" {
 		t.Errorf("b lacks %q, and c %q", b, c)
 	}
 	d.Nodes[0].Remarks = status.Remarks{{App: "shop", Kind: trouble.Storage, Text: "the volume db has no place"}}

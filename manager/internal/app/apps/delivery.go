@@ -221,7 +221,7 @@ func (r *Reloader) check(ctx context.Context, step applying.Request) applying.An
 	if err == nil {
 		trial, err = r.TryBoot(ctx, c)
 	}
-	if err = cmp.Or(err, trial.Refusal(step.Judges)); err != nil {
+	if err = cmp.Or(err, trial.Refusal()); err != nil {
 		if a.Errors, _ = config.DescribeErrors(err); o.open {
 			a.Errors = aboutFile(err, o.name)
 		}

@@ -69,7 +69,7 @@ type Reloader struct {
 	applies atomic.Int32  // see expectStart
 
 	notes   unitNotes
-	escapes map[policy.App]string // the remarks of remarkEscapes
+	escapes map[policy.App]string // the remarks of remarkEscape
 
 	watched sync.Map // policy.App → *watched
 
@@ -309,11 +309,13 @@ func (r *Reloader) record(changes []config.Change) {
 // Serve answers a request. Without the ID of a plan, it reads the files and makes a plan.
 func (r *Reloader) Serve(ctx context.Context, id string) (reply service.ReloadReply, err error) {
 	a := r.Roster.Keys.Get()
-	reply.Cookie, reply.Hashes = a.Fingerprint(), r.ownSettings(r.Agent.Config()).Hashed(a.Hasher())
+	reply.Cookie = a.Fingerprint()
+	reply.Hashes = r.ownSettings(r.Agent.Config()).Hashed(a.Hasher())
 	if id != "" {
 		reply.Changes, err = r.confirm(ctx, id)
 		if errors.Is(err, machine.RefuseFailed) {
-			reply.Failure, err = err.Error(), nil
+			reply.Failure = err.Error()
+			err = nil
 		}
 	} else if r.ReadConfig != nil {
 		r.show(ctx, &reply)

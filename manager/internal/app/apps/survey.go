@@ -25,7 +25,8 @@ import (
 func (r *Reloader) survey(files *config.Config, plan config.Reload) *config.Survey {
 	s := plan.Survey(r.Agent.Config(), files, func(app policy.App) bool { return r.Runners.defs.InGo[string(app)] != nil })
 	st := r.Agent.Status()
-	s.ClusterSpecs, s.Hashes = st.Specs, r.ownSettings(files).Hashed(r.Roster.Keys.Get().Hasher())
+	s.ClusterSpecs = st.Specs
+	s.Hashes = r.ownSettings(files).Hashed(r.Roster.Keys.Get().Hasher())
 	s.Specs = files.SpecsBeside(st.Specs, st.FirstVoters)
 	s.Storage = map[policy.App]string{}
 	var findings map[policy.App]trap.Findings
@@ -37,8 +38,8 @@ func (r *Reloader) survey(files *config.Config, plan config.Reload) *config.Surv
 	searches.Go(func() { s.Copies = r.surveyCopies(r.Agent.Config(), files) })
 	searches.Go(func() { badPatterns = r.refusedPatterns(files) })
 	searches.Go(func() { linkWarnings = r.surveyLinks(files) })
-	s.Running, s.Unreleased = r.runningUnits(files, plan.Config), r.unreleased(files)
-	s.Unreleased = slices.DeleteFunc(s.Unreleased, func(unit string) bool { // an earlier plan has named the others
+	s.Running = r.runningUnits(files, plan.Config)
+	s.Unreleased = slices.DeleteFunc(r.unreleased(files), func(unit string) bool { // an earlier plan has named the others
 		return !slices.ContainsFunc(r.Agent.Config().Apps, func(a config.App) bool { return a.Unit == unit })
 	})
 	searches.Wait()

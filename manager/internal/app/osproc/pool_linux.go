@@ -37,7 +37,7 @@ const (
 )
 
 // NewPool starts the given number of helpers, or none if Main was not called. newCgroup() makes the
-// cgroup for each helper, or returns an empty Cgroup.
+// cgroup for each helper, or returns an empty Dir.
 func NewPool(size int, groupsFile string, newCgroup func() cgroup.Dir) *Pool {
 	ctx, stop := context.WithCancel(context.Background())
 	p := &Pool{groupsFile: groupsFile, newCgroup: newCgroup, ready: make(chan offer), stop: stop}

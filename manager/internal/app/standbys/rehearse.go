@@ -55,7 +55,7 @@ func (s *Standbys) begin(ctx context.Context, name policy.App, r rehearsal.Reque
 	} else if err := s.Apps.CheckRestart(name); err != nil {
 		return refuse("%s could not return to %s: %v", name, s.Self, err)
 	}
-	group := rehearsal.Group(a)
+	group := a.Group()
 	s.fingerprint(ctx, group)
 	return lead{Standbys: s, request: r, app: d.FindApp(group[0]), group: group}, nil
 }

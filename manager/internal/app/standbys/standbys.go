@@ -55,7 +55,7 @@ func (s *Standbys) Serve(ctx context.Context, app policy.App, r rehearsal.Reques
 	if a == nil {
 		return nil, service.Errorf(service.CodeUnknown, "there is no app %q", app)
 	}
-	switch group := rehearsal.Group(a); r.Step {
+	switch group := a.Group(); r.Step {
 	case rehearsal.Plan:
 		return s.plan(ctx, app, r)
 	case rehearsal.Run:
@@ -80,7 +80,7 @@ func (s *Standbys) WhyNotTakeOver(app policy.App) string {
 	if a == nil || a.Node == "" || a.Node == s.Self {
 		return ""
 	}
-	group := rehearsal.Group(a)
+	group := a.Group()
 	if err := s.Apps.CheckTakeover(group); err != nil {
 		return err.Error()
 	}
@@ -93,10 +93,10 @@ func (s *Standbys) WhyNotTakeOver(app policy.App) string {
 // Reset forgets that this node has failed a rehearsal of the app.
 func (s *Standbys) Reset(ctx context.Context, app policy.App) error {
 	a := s.view().FindApp(app)
-	if a == nil || s.record(rehearsal.Group(a)[0]).Results[s.Self].Failure == "" {
+	if a == nil || s.record(a.Group()[0]).Results[s.Self].Failure == "" {
 		return nil
 	}
-	return s.change(ctx, rehearsal.Group(a)[0], func(r standby.Record) standby.Record { return r.WithoutFailure(s.Self) })
+	return s.change(ctx, a.Group()[0], func(r standby.Record) standby.Record { return r.WithoutFailure(s.Self) })
 }
 
 // ForgetPorts forgets which endpoints of the app were reached. Those that still answer are noted again.

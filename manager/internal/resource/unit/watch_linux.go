@@ -77,7 +77,7 @@ func awaitReturn(ctx context.Context, name string, kind service.Kind, st *servic
 	}
 }
 
-// look reads the facts in the order that sight describes. The error is that of systemd.
+// look reads the facts in the order that service.Sight describes. The error is that of systemd.
 func look(ctx context.Context, name string, last service.State) (service.Sight, error) {
 	st, err := stateOf(ctx, name)
 	if err != nil {

@@ -101,10 +101,7 @@ func (k *Keeper) fetchAll(t *talk, r Request, m *meter, result *Fetched) error {
 		if err := k.register(target.Path); err != nil {
 			return err
 		}
-		b := &builder{numericIDs: r.NumericIDs}
-		if i < len(r.Covers) {
-			b.Cover = r.Covers[i]
-		}
+		b := &builder{Cover: r.Covers[i], numericIDs: r.NumericIDs}
 		if err := b.hideAsSystemd(target.Path); err != nil {
 			return err
 		}

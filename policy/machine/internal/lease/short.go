@@ -45,10 +45,13 @@ func (s *short) from(now, acked Moment) Moment {
 	return acked
 }
 
+// farIntervalMax is a little above the interval of a short lease of 3 s. A longer lease then has more pulses to spare.
+const farIntervalMax = 550 * time.Millisecond
+
 // shortInterval is the time between two pulses under a short lease.
 func shortInterval(t policy.Lease) time.Duration {
 	if t.FarPulses {
-		return min(t.ShortFence()/5, 550*time.Millisecond)
+		return min(t.ShortFence()/5, farIntervalMax)
 	}
 	return min(t.ShortFence()/6, t.Heartbeat)
 }

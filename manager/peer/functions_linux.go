@@ -33,10 +33,11 @@ type functions struct {
 
 	stillAndIdle chan struct{} // see watchSilence
 
-	mu     sync.Mutex
-	last   callID
-	calls  map[callID]*call
-	family family
+	mu      sync.Mutex
+	last    callID
+	calls   map[callID]*call
+	family  family
+	tethers tethers
 
 	holding sync.Mutex
 	holders int
@@ -114,6 +115,9 @@ func (f *functions) noteReturn(r returned) {
 	defer f.mu.Unlock()
 	c := f.calls[r.Call]
 	delete(f.calls, r.Call)
+	if len(f.calls) == 0 {
+		f.tethers.keepOnly(nil)
+	}
 	if r.Failed {
 		c.err = errors.New(r.Error)
 	}
@@ -176,6 +180,9 @@ func (f *functions) lookAtFamily() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.family.note(now)
+	if len(f.calls) > 0 { // the last function may have returned meanwhile
+		f.tethers.keepOnly(f.family.seen)
+	}
 }
 
 func (f *functions) anyRuns() bool {

@@ -17,7 +17,6 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/host/firstprocess"
-	"github.com/regent/regent/internal/host/procinfo"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/manager/internal/app/run"
 	"github.com/regent/regent/manager/internal/node/keys"
@@ -48,10 +47,8 @@ type parent struct {
 
 	sending sync.Mutex
 
-	mu      sync.Mutex
-	calls   map[callID]context.CancelCauseFunc
-	family  family
-	tethers tethers
+	mu    sync.Mutex
+	calls map[callID]context.CancelCauseFunc
 }
 
 func (p Program) runInChild(ctx context.Context) error {
@@ -72,7 +69,6 @@ func (p Program) runInChild(ctx context.Context) error {
 	stopSignals := async.Start(context.Background(), func(alive context.Context) {
 		for async.Sleep(alive, aliveEvery) {
 			par.send(toNode{})
-			par.tieFamily()
 		}
 	})
 	defer stopSignals()
@@ -227,9 +223,6 @@ func (par *parent) begin(b beginning) error {
 	if err := par.leash.tighten(); err != nil {
 		return err
 	}
-	if len(par.calls) == 0 {
-		par.family.begin()
-	}
 	ctx, cancel := context.WithCancelCause(context.Background())
 	par.calls[b.Call] = cancel
 	par.logins.ForFunction(ctx, &b.Start, b.NATSURL)
@@ -262,17 +255,5 @@ func (par *parent) forget(id callID) {
 	delete(par.calls, id)
 	if len(par.calls) == 0 {
 		par.leash.loosen()
-		par.tethers.keepOnly(nil)
 	}
-}
-
-// tieFamily lets the subprocesses of the running functions die with the program.
-func (par *parent) tieFamily() {
-	par.mu.Lock()
-	defer par.mu.Unlock()
-	if len(par.calls) == 0 {
-		return
-	}
-	par.family.note(procinfo.Children(os.Getpid()))
-	par.tethers.keepOnly(par.family.seen)
 }

@@ -7,7 +7,7 @@ package peer
 //   - When the program ends while a function runs, the node kills those that have begun meanwhile. It knows them from a look
 //     in each second, and by the trail: a socket that they inherit. Either way alone would miss some.
 //   - The node reports the end of the function only when they are gone. Otherwise the lease runs out.
-//   - If the node dies first, the kernel kills those that the program has seen: see tether_linux.go.
+//   - If the node dies first, the kernel kills those that the node has seen: see tether_linux.go.
 
 import (
 	"context"

@@ -1,7 +1,9 @@
 package peer
 
-// How do subprocesses die if the node can't kill them, because it has died first? The program has both ends of a socket pair for
-// each of them. When the program dies, the kernel closes one end, and so sends the signal of the other end, which is SIGKILL.
+// How do subprocesses die if the node can't kill them, because it has died first? The node has both ends of a socket pair for
+// each of them. When it dies, the kernel closes one end, and so sends the signal of the other end, which is SIGKILL.
+//
+// The program must not have the pairs. Its crash would kill a subprocess at once, and the node could not find that one's new children.
 
 import (
 	"os"
@@ -62,6 +64,9 @@ func (t tether) release() {
 // tethers has one for each process of a family. The zero value is ready.
 type tethers map[identity]tether
 
+// tethersMax leaves the node enough descriptors for its own work. The oldest processes come first.
+const tethersMax = 256
+
 // identity tells a process from a later one with its ID.
 type identity struct {
 	pid       int
@@ -71,7 +76,7 @@ type identity struct {
 // keepOnly ties these processes, and releases all others.
 func (all *tethers) keepOnly(processes []samehost.Process) {
 	kept := tethers{}
-	for _, p := range processes {
+	for _, p := range processes[:min(len(processes), tethersMax)] {
 		id := identity{p.PID, p.StartTime}
 		if t, found := (*all)[id]; found {
 			kept[id] = t

@@ -337,7 +337,7 @@ func TestASubprocessDiesWithTheNode(t *testing.T) {
 	k.awaitCalls(0, 1)
 	worker := k.childOf(0, "sleep")
 	t.Cleanup(func() { _ = syscall.Kill(worker, syscall.SIGKILL) })
-	wait.For(t, "the program has seen its subprocess", func() bool { return k.tethers(0) == 1 })
+	wait.For(t, "the node has seen the subprocess", func() bool { return k.tethers(0) == 1 })
 	k.signalNode(0, syscall.SIGKILL)
 	wait.For(t, "the subprocess ends", func() bool { return !hasState(worker, "S") })
 }
@@ -349,7 +349,7 @@ func TestASubprocessOutlivesAPlannedStop(t *testing.T) {
 	k.awaitCalls(0, 1)
 	worker := k.childOf(0, "sleep")
 	t.Cleanup(func() { _ = syscall.Kill(worker, syscall.SIGKILL) })
-	wait.For(t, "the program has seen its subprocess", func() bool { return k.tethers(0) == 1 })
+	wait.For(t, "the node has seen the subprocess", func() bool { return k.tethers(0) == 1 })
 	k.programs[0].Terminate()
 	if !hasState(worker, "S") {
 		t.Error("the subprocess has ended")
@@ -358,11 +358,11 @@ func TestASubprocessOutlivesAPlannedStop(t *testing.T) {
 
 // tethers counts the pairs of sockets that send a signal when they close.
 func (k *tickers) tethers(i int) int {
-	program := fmt.Sprint("/proc/", k.programs[i].Cmd.Process.Pid)
-	files, _ := os.ReadDir(program + "/fd") // the program may have ended
+	node := fmt.Sprint("/proc/", k.childOf(i, "Regent-peer"))
+	files, _ := os.ReadDir(node + "/fd") // the node may have ended
 	ends := 0
 	for _, f := range files {
-		info, _ := os.ReadFile(program + "/fdinfo/" + f.Name())
+		info, _ := os.ReadFile(node + "/fdinfo/" + f.Name())
 		var position, flags int
 		_, _ = fmt.Sscanf(string(info), "pos:%d\nflags:%o", &position, &flags) // the file may be closed by now
 		if flags&syscall.O_ASYNC != 0 && flags&syscall.O_RDWR != 0 {

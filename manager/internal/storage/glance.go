@@ -4,6 +4,7 @@ package storage
 
 import (
 	"context"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -29,16 +30,18 @@ func Glance(ctx context.Context, dirs []string, visit func(path string, entry fs
 	})
 }
 
-// Explore is like Glance, but visit() chooses the directories that it enters.
-func Explore(ctx context.Context, dirs []string, visit func(path string, entry fs.DirEntry) (enter bool)) {
+// Explore is like Glance, but visit() chooses the directories that it enters. It reports whether it has seen all of their entries.
+func Explore(ctx context.Context, dirs []string, visit func(path string, entry fs.DirEntry) (enter bool)) (isWhole bool) {
 	opened, seen := 0, 0
+	isWhole = true
 	for range glanceDepth {
 		var below []string
 		for _, dir := range dirs {
 			if opened == glanceDirsMax || seen >= glanceNames || ctx.Err() != nil {
-				return
+				return false
 			}
-			entries := FirstEntries(dir)
+			entries, areAll := firstEntries(dir)
+			isWhole = isWhole && areAll
 			opened++
 			seen += len(entries)
 			for _, entry := range entries {
@@ -53,18 +56,24 @@ func Explore(ctx context.Context, dirs []string, visit func(path string, entry f
 		}
 		dirs = below
 	}
+	return isWhole && len(dirs) == 0
 }
 
 // FirstEntries returns the entries of a small directory, and a part of a large one.
 func FirstEntries(dir string) []fs.DirEntry {
+	entries, _ := firstEntries(dir)
+	return entries
+}
+
+func firstEntries(dir string) (_ []fs.DirEntry, areAll bool) {
 	file, err := os.Open(dir + "/.") // the dot keeps it from opening a pipe or a device
 	if err != nil {
-		return nil
+		return nil, false
 	}
 	defer func() { _ = file.Close() }()
-	entries, _ := file.ReadDir(namesAtOnce) // a part is enough
+	entries, err := file.ReadDir(namesAtOnce) // a part is enough
 	slices.SortFunc(entries, func(a, b fs.DirEntry) int { return strings.Compare(a.Name(), b.Name()) })
-	return entries
+	return entries, len(entries) < namesAtOnce && (err == nil || err == io.EOF)
 }
 
 // IsLocalDir reports whether a directory exists, and lies on no storage that all machines share.

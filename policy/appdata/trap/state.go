@@ -30,6 +30,7 @@ type Tree struct {
 	Files []File
 
 	HasProgram bool // it has a directory for which IsProgramDir is true
+	IsPartial  bool // some of its files may be missing from Files
 }
 
 // Claim says how much a directory has to do with the app.

@@ -5,7 +5,6 @@ package workload
 import (
 	"context"
 	"errors"
-	"io"
 	"io/fs"
 	"maps"
 	"os"
@@ -145,8 +144,7 @@ func (s *stateSearch) find(ctx context.Context) []string {
 		if !filepath.IsAbs(place) || within(s.covered, place) || !s.stays(target) {
 			continue
 		}
-		tree := s.read(ctx, trap.Tree{Dir: target}, nil, nil)
-		if ctx.Err() != nil || mayHaveUnlistedState(target) { // only a whole look can show that the state is gone
+		if tree, isKept := s.lookAgain(ctx, target); isKept {
 			dirs = append(dirs, place)
 		} else {
 			sight.Trees = append(sight.Trees, tree)
@@ -158,22 +156,19 @@ func (s *stateSearch) find(ctx context.Context) []string {
 	return dirs
 }
 
-// mayHaveUnlistedState reports whether a path is a file with content, or can't be read.
-func mayHaveUnlistedState(path string) bool {
-	info, err := os.Stat(path)
-	if err != nil {
-		return !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ENOTDIR)
+// lookAgain reads a place that had state. Only a whole look can show that the state is gone, so any other keeps the place.
+func (s *stateSearch) lookAgain(ctx context.Context, place string) (_ trap.Tree, isKept bool) {
+	info, err := os.Stat(place)
+	switch {
+	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR):
+		return trap.Tree{}, false
+	case err != nil:
+		return trap.Tree{}, true
+	case !info.IsDir():
+		return trap.Tree{}, hasContent(info)
 	}
-	if !info.IsDir() {
-		return hasContent(info)
-	}
-	dir, err := os.Open(path)
-	if err != nil {
-		return true
-	}
-	defer func() { _ = dir.Close() }()
-	_, err = dir.ReadDir(1)
-	return err != nil && err != io.EOF
+	tree := s.read(ctx, trap.Tree{Dir: place}, nil, nil)
+	return tree, tree.IsPartial
 }
 
 // HasOpenState reports whether the app writes to state outside these directories. It asks neither systemd nor Docker.
@@ -308,7 +303,7 @@ func (s *stateSearch) read(ctx context.Context, t trap.Tree, users []int, ofJobs
 	isMount := func(dir string) bool {
 		return slices.ContainsFunc(s.mounts(), func(m procinfo.Mount) bool { return m.Path == dir })
 	}
-	storage.Explore(ctx, []string{t.Dir}, func(file string, entry fs.DirEntry) (enter bool) {
+	t.IsPartial = !storage.Explore(ctx, []string{t.Dir}, func(file string, entry fs.DirEntry) (enter bool) {
 		real := target + strings.TrimPrefix(file, t.Dir)
 		if within(s.covered, file) || within(s.covered, real) || isMount(real) && !s.stays(real) {
 			return false

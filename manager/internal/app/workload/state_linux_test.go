@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/regent/regent/internal/host/disk"
@@ -27,6 +28,9 @@ func TestOnlyAWholeLookForgetsState(t *testing.T) {
 	if err := os.Symlink("unreadable", top+"/unreadable"); err != nil { // even root gets an error
 		t.Fatal(err)
 	}
+	if err := os.MkdirAll(top+"/deep"+strings.Repeat("/d", 20), 0o700); err != nil {
+		t.Fatal(err)
+	}
 	tooLate, cancel := context.WithCancel(t.Context())
 	cancel()
 
@@ -37,6 +41,8 @@ func TestOnlyAWholeLookForgetsState(t *testing.T) {
 	}{
 		{"emptied", "/empty", t.Context(), false},
 		{"deleted", "/deleted", t.Context(), false},
+		{"deleted, and out of time", "/deleted", tooLate, false},
+		{"too deep", "/deep", t.Context(), true},
 		{"out of time", "/empty", tooLate, true},
 		{"unreadable", "/unreadable", t.Context(), true},
 	} {

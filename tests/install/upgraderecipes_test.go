@@ -67,7 +67,7 @@ func (r *recipeTrial) upgradeOneByOne(t *testing.T) {
 	}
 	r.servesOn(t, r.a)
 	r.removeSetAside(t, r.b, r.c) // what they had before their first copy
-	contains(t, r.a.asRoot(t, "regent apply cluster.yaml --dry-run"), "No change")
+	equal(t, "the dry run", r.a.asRoot(t, "regent apply cluster.yaml --dry-run"), "This is a dry run: nothing was changed.") // no step and no note
 	r.hasAllRecords(t, "the upgrade")
 	equal(t, "events", r.events(t, "data_lost"), "")
 }

@@ -67,7 +67,8 @@ func (r *recipeTrial) upgradeOneByOne(t *testing.T) {
 	}
 	r.servesOn(t, r.a)
 	r.removeSetAside(t, r.b, r.c) // what they had before their first copy
-	equal(t, "the dry run", r.a.asRoot(t, "regent apply cluster.yaml --dry-run"), "This is a dry run: nothing was changed.") // no step and no note
+	plan := r.a.asRoot(t, "regent apply cluster.yaml --dry-run")
+	equal(t, "the dry run", rig.WithoutSlowNotices(plan), "This is a dry run: nothing was changed.") // no step and no note
 	r.hasAllRecords(t, "the upgrade")
 	equal(t, "events", r.events(t, "data_lost"), "")
 }

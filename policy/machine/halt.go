@@ -154,8 +154,18 @@ func (m *facts) isIdleOrGone(a *app) bool {
 	return owner.phase != "" && (owner.Idle || owner.Run == 0)
 }
 
-// haltResult reports whether a member and those that need it have stopped. A failed cleanup stops their whole group.
-func (m *facts) haltResult(a *app) (bool, *Refusal) {
+// hasOwnerBehind reports whether the app's owner is another node, whose report is older than this revision. The owner may have
+// started the program since. nodeBehind does not cover that, because it leaves out a node that shuts down.
+func (m *facts) hasOwnerBehind(a *app, rev policy.Revision) bool {
+	if a.rec == nil || !m.live(a.rec.Owner) || m.owns(a) {
+		return false
+	}
+	owner := m.memberOf[a.rec.Owner.Node]
+	return owner == nil || !owner.known || owner.heartbeat.Seq < rev
+}
+
+// haltResult reports whether a member and those that need it have stopped since the halt at this revision. A failed cleanup stops their whole group.
+func (m *facts) haltResult(a *app, rev policy.Revision) (bool, *Refusal) {
 	if m.unclean(a) != nil && m.head(a).lastNode() == m.cfg.Self {
 		return true, &Refusal{RefuseBlocked, m.unclean(a).blame(m.unclean(a).fitness.CleanupError())}
 	}
@@ -167,8 +177,10 @@ func (m *facts) haltResult(a *app) (bool, *Refusal) {
 		return true, &Refusal{RefuseGivenUp, "the stop is stored, but the record was " + policy.ByNewer}
 	}
 	hasProgram := func(mb *member, ab *AppHeartbeat) bool { return mb.isUp() && ab.Run != 0 && !ab.Idle }
-	runs := func(b *app) bool { return !m.isIdleOrGone(b) || m.anyReport(b, hasProgram) } // a damaged record names no owner
-	return !slices.ContainsFunc(members, runs), nil
+	mayRun := func(b *app) bool {
+		return m.hasOwnerBehind(b, rev) || !m.isIdleOrGone(b) || m.anyReport(b, hasProgram) // a damaged record names no owner
+	}
+	return !slices.ContainsFunc(members, mayRun), nil
 }
 
 // unhaltResult also ends the wait if the group has lost its node meanwhile, and gets no other.

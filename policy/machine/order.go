@@ -389,7 +389,7 @@ func (m *Machine) orderResult(c *call) (bool, *Refusal) {
 	case o.Is(policy.OrderStop):
 		return m.isGoneEverywhere(c.app), nil
 	case o.Is(policy.OrderHalt):
-		return m.haltResult(c.app)
+		return m.haltResult(c.app, c.writtenRev)
 	case o.Is(policy.OrderUnhalt):
 		return m.unhaltResult(c)
 	case o.Is(policy.OrderDrain):

@@ -2,6 +2,7 @@ package machinetest
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -365,4 +366,30 @@ func TestAStartForApplyKeepsTheStopOfAMember(t *testing.T) {
 	start.KeepStops = true
 	g.order("n2", start, "ok")
 	g.wantSteps("-git@n1 -db@n1 -proxy@n1 +proxy@n1")
+}
+
+// n2 hears that n1 shuts down, but its details about n1 are from the time in which git was stopped.
+func TestAStopTrustsNoOldReportOfAnOwnerThatShutsDown(t *testing.T) {
+	g := bootEstate(t)
+	g.order("n2", stopMember("git"), "ok")
+	owner, asked := g.node("n1"), g.node("n2")
+	g.drops = func(from, to *testNode, message machine.Input) bool {
+		h, isHeartbeat := message.(machine.Heard)
+		return from == owner && to == asked && isHeartbeat && (h.Heartbeat.Full || h.Heartbeat.Changes)
+	}
+	owner.call(everywhere(machine.VerbStart, "git"))
+	g.run(2 * time.Second)
+	owner.slowStops["git"] = 5 * time.Second
+	owner.call(machine.Command{Verb: machine.VerbShutdown})
+	g.run(time.Second)
+	gitRuns := func() bool {
+		return slices.ContainsFunc(slices.Collect(maps.Values(owner.runs)), func(r *testRun) bool { return r.start.App == "git" && !r.start.Idle && !r.gone })
+	}
+	if !gitRuns() {
+		g.failWithTrace("git has ended before the stop")
+	}
+	g.order("n2", stopMember("git"), "ok")
+	if gitRuns() {
+		g.failWithTrace("the stop is confirmed while git runs")
+	}
 }

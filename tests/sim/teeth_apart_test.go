@@ -6,7 +6,7 @@ var apartTeeth = []tooth{
 		{inMachine + "run.go", `case m.whyIdle(a) != "":`, `case m.whyIdle(a) != "" && c.progress != startNotBegun:`},
 	}},
 	{name: "apart: a stop is confirmed too early", by: "N1", apart: true, edits: []edit{
-		{inMachine + "order.go", "return m.haltResult(c.app)", "return true, nil"},
+		{inMachine + "order.go", "return m.haltResult(c.app, c.writtenRev)", "return true, nil"},
 	}},
 	{name: "apart: a start ignores the needs", by: "G1|J2", apart: true, edits: []edit{
 		{inMachine + "together.go", "ownsAll && m.missingMember(a) == nil && ", "ownsAll && "},
@@ -26,6 +26,9 @@ var apartTeeth = []tooth{
 	}},
 	{name: "apart: a member stays idle after its start", by: "I5/I6: \\w+: N3|N5", apart: true, edits: []edit{
 		{inMachine + "apart.go", `case why == "" && a.run.idle:`, "case false:"},
+	}},
+	{name: "apart: a stop trusts an old report", pkg: "tests/machinetest", by: "TestAStopTrustsNoOldReportOfAnOwnerThatShutsDown", edits: []edit{
+		{inMachine + "halt.go", "m.hasOwnerBehind(b, rev) || ", ""},
 	}},
 	{name: "apart: a new owner trusts its old mirror", pkg: "tests/machinetest", by: "TestANodeWithAnOldMirrorStartsNoStoppedMember", edits: []edit{
 		{inMachine + "run.go", "case m.mayLackHalt(a):", "case false:"},

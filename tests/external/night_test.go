@@ -206,8 +206,8 @@ func TestNightOfTheApp(t *testing.T) {
 func (o *onCall) appFails() {
 	o.happens("A new release of the app can't find its database.")
 	o.Write("app.sh", "echo 'no database' >&2; exit 1\n")
-	o.try("regent restart myapp", nil) // the restart may return before the crash, or report it
-	o.sees("regent status --check", "myapp", "[exit 2]")
+	o.try("regent restart myapp", nil)                                             // the restart may return before the crash, or report it
+	o.sees("regent status --check", "node1@lxw, node2@lxw, node3@lxw", "[exit 2]") // each node has tried
 	o.sees("regent why myapp | grep -o 'no database' | uniq", "no database")
 	o.sees("regent logs myapp | grep -o 'no database' | uniq", "no database")
 	o.types("regent stop myapp --reason repair")

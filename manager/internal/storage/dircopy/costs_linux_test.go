@@ -51,7 +51,6 @@ func (p *pair) inodeOf(path string) uint64 {
 
 // newSparePair has a large file d/big, and its spare. Its test must not run beside one that fills a disk.
 func newSparePair(t *testing.T, fill string) *pair {
-	lastFull.Store(nil)
 	p := newPair(t)
 	p.sh(`mkdir d; ` + fill)
 	p.copyExactly()

@@ -59,6 +59,7 @@ func newPair(t testing.TB) *pair {
 	p.restart()
 	p.sh(`mkdir -p "$S"`)
 	t.Cleanup(func() { p.sh(`chmod -R u+rwx "$B"`) })
+	t.Cleanup(func() { lastFull.Store(nil) }) // a full disk would leave the next tests without spares
 	return p
 }
 

@@ -63,7 +63,10 @@ func Renamed(r Record, found []Found) Record {
 // lag returns how far a directory is behind the owner's last stamp. ok is false if it is no copy of that owner's data.
 func (r Record) lag(f Found) (lag time.Duration, ok bool) {
 	last, known := r.Dirs[f.Name]
-	if !known || f.Stamp.ID != last.ID || !f.Stamp.SameOwner(last.Stamp) && !r.isAhead(f.Stamp, last) && !r.isAncestor(f) || f.HasLostItsFiles() {
+	if !known || f.Stamp.ID != last.ID || f.HasLostItsFiles() {
+		return 0, false
+	}
+	if !f.Stamp.SameOwner(last.Stamp) && !r.isAhead(f.Stamp, last) && !r.isAncestor(f) {
 		return 0, false
 	}
 	return time.Duration(max(last.Age-f.Stamp.Age, 0)), true

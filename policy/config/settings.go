@@ -164,7 +164,9 @@ func (p *Printer) Compared(c *Config, self node.Name, lease policy.Lease) Settin
 	}
 	apps := slices.DeleteFunc(slices.Clone(c.Apps), func(a App) bool { return !a.Defined() })
 	texts := convert(apps, func(a App) string {
-		a.StopTimeoutGiven, a.RestartGiven = true, true // the hashes must equal those of 0.6.0, which have the defaults too
+		// The hashes must equal those of 0.6.0, which have the defaults too.
+		a.StopTimeoutGiven = true
+		a.RestartGiven = true
 		return printMap(p.compared.of(a), plain)
 	})
 	if len(apps) > comparedAppsMax {

@@ -28,11 +28,19 @@ func init() {
 		runChild(parent)
 		os.Exit(0)
 	}
+	if _, ok := samehost.StartedAs(sweeperName); ok {
+		runSweeper()
+		os.Exit(0)
+	}
+}
+
+// ignoreSignals leaves their meaning to the program. systemd and pkill signal all its processes.
+func ignoreSignals() {
+	signal.Ignore(syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGPIPE, syscall.SIGTSTP)
 }
 
 func runChild(parent int) {
-	// systemd and pkill signal all processes of a program. The program decides what a signal means.
-	signal.Ignore(syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGPIPE, syscall.SIGTSTP)
+	ignoreSignals()
 	for fd := samehost.SocketFD; fd <= stderrFD; fd++ {
 		unix.CloseOnExec(fd)
 	}
@@ -61,7 +69,9 @@ func runChild(parent int) {
 	manager.Protect()
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
-	go f.listen(messages, os.NewFile(trailFD, "trail"), stop)
+	trail := os.NewFile(trailFD, "trail")
+	f.sweeper.trail = trail
+	go f.listen(messages, trail, stop)
 	err = runForProgram(ctx, *first.Settings, f)
 	<-f.out.send(toProgram{Ended: err.Error()})
 }

@@ -38,6 +38,7 @@ type functions struct {
 	calls   map[callID]*call
 	family  family
 	tethers tethers
+	sweeper sweeper
 
 	holding sync.Mutex
 	holders int
@@ -81,6 +82,7 @@ func (f *functions) listen(messages *json.Decoder, trail io.Reader, stop func())
 	defer f.mu.Unlock()
 	if len(f.calls) > 0 {
 		f.family.end(trail)
+		f.sweeper.rest()
 	}
 	close(f.gone)
 	for _, c := range f.calls {
@@ -100,6 +102,7 @@ func (f *functions) begin(s manager.Start) *call {
 	}
 	if len(f.calls) == 0 {
 		f.family.begin()
+		_ = f.sweeper.watch(f.pid, &f.family) // the tethers work without it
 	}
 	f.calls[c.id] = c
 	f.out.send(toProgram{Begin: &beginning{Call: c.id, Start: s, NATSURL: s.NATS.URL}})
@@ -117,6 +120,7 @@ func (f *functions) noteReturn(r returned) {
 	delete(f.calls, r.Call)
 	if len(f.calls) == 0 {
 		f.tethers.keepOnly(nil)
+		f.sweeper.rest()
 	}
 	if r.Failed {
 		c.err = errors.New(r.Error)

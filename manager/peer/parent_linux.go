@@ -135,10 +135,8 @@ func (p Program) startChild() (*parent, error) {
 	}
 	defer func() { _ = nodesEnd.Close() }()
 
-	// The init functions of other packages may need the environment.
-	env := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, samehost.ParentVariable+"=") })
 	files := []*os.File{null, null, null, nodesTrail, nodesLog, os.Stderr}
-	par.child, _, par.socket, err = samehost.Reexec(childName, os.ProcAttr{Env: env, Files: files, Sys: &syscall.SysProcAttr{}})
+	par.child, _, par.socket, err = samehost.Reexec(childName, os.ProcAttr{Env: childEnv(), Files: files, Sys: &syscall.SysProcAttr{}})
 	if err != nil {
 		_ = par.trail.Close()
 		par.leash.close()
@@ -150,6 +148,11 @@ func (p Program) startChild() (*parent, error) {
 		return nil, fmt.Errorf("%w (%s)", err, par.end())
 	}
 	return par, nil
+}
+
+// childEnv is this process's own, because the init functions of other packages may need it.
+func childEnv() []string {
+	return slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, samehost.ParentVariable+"=") })
 }
 
 // awaitChild also ends the reading of the socket. A process that an init function has started may keep the other end open.

@@ -7,7 +7,8 @@ package peer
 //   - When the program ends while a function runs, the node kills those that have begun meanwhile. It knows them from a look
 //     in each second, and by the trail: a socket that they inherit. Either way alone would miss some.
 //   - The node reports the end of the function only when they are gone. Otherwise the lease runs out.
-//   - If the node dies first, the kernel kills those that the node has seen: see tether_linux.go.
+//   - If the node dies first, the kernel kills those that the node has seen, and the sweeper those with the trail.
+//     Both are needed, because the sweeper may die with the node. See tether_linux.go and sweeper_linux.go.
 
 import (
 	"context"
@@ -15,6 +16,7 @@ import (
 	"math"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -66,8 +68,11 @@ func (s subprocesses) signal(signal unix.Signal) {
 	}
 }
 
-// isNode also knows the nodes of the program's other clusters.
-func isNode(pid int) bool { return pid == os.Getpid() || procinfo.Name(pid) == firstprocess.NodeName }
+// isNode also knows the sweeper, and the nodes of the program's other clusters.
+func isNode(pid int) bool {
+	name := procinfo.Name(pid)
+	return pid == os.Getpid() || name == firstprocess.NodeName || strings.EqualFold(name, sweeperName)
+}
 
 // family has the subprocesses that the present functions may have started. Older ones, and their children, are none of them.
 type family struct {

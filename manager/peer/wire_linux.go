@@ -13,7 +13,10 @@ import (
 	"github.com/regent/regent/manager/local/samehost"
 )
 
-const childName = "regent-peer"
+const (
+	childName   = "regent-peer"
+	sweeperName = "regent-sweeper"
+)
 
 // The files of the child. Its standard files lead nowhere, so the init functions of other packages print nothing twice.
 const (

@@ -70,10 +70,15 @@ func (k *tickers) awaitWell() {
 }
 
 // childOf returns the child of a program that has this name.
-func (k *tickers) childOf(i int, name string) (child int) {
+func (k *tickers) childOf(i int, name string) int {
 	k.t.Helper()
-	wait.For(k.t, "the program has the child "+name, func() bool {
-		return slices.ContainsFunc(procinfo.Children(k.programs[i].Cmd.Process.Pid), func(pid int) bool {
+	return k.childNamed(k.programs[i].Cmd.Process.Pid, name)
+}
+
+func (k *tickers) childNamed(parent int, name string) (child int) {
+	k.t.Helper()
+	wait.For(k.t, "the child "+name+" runs", func() bool {
+		return slices.ContainsFunc(procinfo.Children(parent), func(pid int) bool {
 			child = pid
 			return procinfo.Name(pid) == name
 		})
@@ -155,8 +160,8 @@ func TestProcessOneWaitsForTheNodeOfACrashedProgram(t *testing.T) {
 	k.start(2, 3)
 	k.awaitWell()
 	k.awaitCalls(0, 1)
-	family := procinfo.Descendants(k.programs[0].Cmd.Process.Pid, 5) // unshare, process 1, the program, its node
-	if len(family) != 4 {
+	family := procinfo.Descendants(k.programs[0].Cmd.Process.Pid, 6) // unshare, process 1, the program, its node, the sweeper
+	if len(family) != 5 {
 		t.Fatalf("the processes are %v", family)
 	}
 	rig.Check(t, syscall.Kill(family[2], syscall.SIGKILL))
@@ -330,7 +335,32 @@ func TestACrashEndsTheSubprocessesBeforeTheFailover(t *testing.T) {
 	}
 }
 
-// Here no node is left that could kill the subprocess.
+// The node never sees a daemon, so only the sweeper can find it.
+func TestADaemonEndsAfterTheNode(t *testing.T) {
+	k := newTickers(t, "WORKER=1000", "DAEMON=yes")
+	k.start(0, 1)
+	k.awaitCalls(0, 1)
+	var daemon int
+	wait.For(t, "the daemon runs", func() bool {
+		text, _ := os.ReadFile(k.File("daemon")) // it comes later
+		_, err := fmt.Sscanln(string(text), &daemon)
+		return err == nil && procinfo.Name(daemon) == "sleep" && hasState(daemon, "S")
+	})
+	t.Cleanup(func() { _ = syscall.Kill(daemon, syscall.SIGKILL) })
+	sweeper := k.sweeper(0)
+	k.signalNode(0, syscall.SIGKILL)
+	wait.For(t, "the daemon ends", func() bool { return hasEnded(daemon) })
+	wait.For(t, "the sweeper ends", func() bool { return hasEnded(sweeper) })
+}
+
+func hasEnded(pid int) bool { return procinfo.Name(pid) == "" || hasState(pid, "Z") }
+
+func (k *tickers) sweeper(i int) int {
+	k.t.Helper()
+	return k.childNamed(k.childOf(i, "Regent-peer"), "Regent-sweeper")
+}
+
+// Here neither the node nor its sweeper is left, as after "kill -9 $(pidof PROGRAM)".
 func TestASubprocessDiesWithTheNode(t *testing.T) {
 	k := newTickers(t, "WORKER=1000", "CLOSE=yes")
 	k.start(0, 1)
@@ -338,6 +368,7 @@ func TestASubprocessDiesWithTheNode(t *testing.T) {
 	worker := k.childOf(0, "sleep")
 	t.Cleanup(func() { _ = syscall.Kill(worker, syscall.SIGKILL) })
 	wait.For(t, "the node has seen the subprocess", func() bool { return k.tethers(0) == 1 })
+	rig.Check(t, syscall.Kill(k.sweeper(0), syscall.SIGKILL))
 	k.signalNode(0, syscall.SIGKILL)
 	wait.For(t, "the subprocess ends", func() bool { return !hasState(worker, "S") })
 }
@@ -350,7 +381,9 @@ func TestASubprocessOutlivesAPlannedStop(t *testing.T) {
 	worker := k.childOf(0, "sleep")
 	t.Cleanup(func() { _ = syscall.Kill(worker, syscall.SIGKILL) })
 	wait.For(t, "the node has seen the subprocess", func() bool { return k.tethers(0) == 1 })
+	sweeper := k.sweeper(0)
 	k.programs[0].Terminate()
+	wait.For(t, "the sweeper ends", func() bool { return hasEnded(sweeper) })
 	if !hasState(worker, "S") {
 		t.Error("the subprocess has ended")
 	}

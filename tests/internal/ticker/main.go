@@ -1,6 +1,7 @@
 // Ticker is a program with the root package, for tests. While its function "tick" runs, it adds a line to the file $TICKS
 // every 20 ms: the time in nanoseconds, its peer, and the epoch. The function needs $LINGER to return. With $JOB it is a job.
 // With $WORKER it also starts a process that lasts for so many seconds. With $CLOSE that closes its inherited files.
+// With $DAEMON it loses its parent at once, and its ID is in the file "daemon".
 // SIGUSR1 starts 600 goroutines that compute for six seconds.
 package main
 
@@ -31,7 +32,9 @@ func tick(ctx context.Context, s regent.Start) error {
 	}
 	defer ticks.Close()
 	if seconds := os.Getenv("WORKER"); seconds != "" {
-		const script = `[ -z "$CLOSE" ] || for fd in {3..99}; do exec {fd}>&-; done; exec sleep "$0"`
+		const script = `[ -z "$CLOSE" ] || for fd in {3..99}; do exec {fd}>&-; done
+			[ -z "$DAEMON" ] || { setsid sleep "$0" & echo $! >daemon; exit; }
+			exec sleep "$0"`
 		if err := exec.Command("bash", "-c", script, seconds).Start(); err != nil {
 			return err
 		}

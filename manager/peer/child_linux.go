@@ -50,8 +50,13 @@ func runChild(parent int) {
 	}
 	_ = unix.SetNonblock(samehost.SocketFD, true) // so Go opens its poller now, which the thread of the leash must have too
 	socket := os.NewFile(samehost.SocketFD, "program")
-	keepLeash(leash)
-	f := newFunctions(parent, newOutbox(socket), os.NewFile(stderrFD, "stderr"))
+	sweeper, lifeline, err := newSweeper()
+	if err != nil {
+		<-newOutbox(socket).send(toProgram{Ended: "the child could not prepare its sweeper: " + err.Error()})
+		return
+	}
+	keepLeash(leash, lifeline)
+	f := newFunctions(parent, newOutbox(socket), os.NewFile(stderrFD, "stderr"), sweeper)
 	_ = debug.SetCrashOutput(f.stderr, debug.CrashOptions{}) // a program may have closed its stderr
 	if err := checkHold(parent); err != nil {
 		<-f.out.send(toProgram{Ended: "the child could not hold the program still: " + err.Error()})
@@ -70,19 +75,20 @@ func runChild(parent int) {
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
 	trail := os.NewFile(trailFD, "trail")
-	f.sweeper.trail = trail
 	go f.listen(messages, trail, stop)
-	err = runForProgram(ctx, *first.Settings, f)
+	log := slog.New(logSender{to: gob.NewEncoder(os.NewFile(logFD, "log")), level: &f.level})
+	go sweeper.keep(trail, log)
+	err = runForProgram(ctx, *first.Settings, f, log)
 	<-f.out.send(toProgram{Ended: err.Error()})
 }
 
 // runForProgram always returns an error, which says why the node has ended.
-func runForProgram(ctx context.Context, s Settings, f *functions) error {
+func runForProgram(ctx context.Context, s Settings, f *functions, log *slog.Logger) error {
 	o, timing, err := s.options(program.InChild)
 	if err != nil {
 		return err
 	}
-	o.Logger = slog.New(logSender{to: gob.NewEncoder(os.NewFile(logFD, "log")), level: &f.level})
+	o.Logger = log
 	o.EndProgram = f.kill
 	go f.watchSilence(timing.SilenceMax())
 

@@ -32,13 +32,13 @@ type functions struct {
 	silent atomic.Int64  // for how many turns of watchSilence
 
 	stillAndIdle chan struct{} // see watchSilence
+	sweeper      sweeper
 
 	mu      sync.Mutex
 	last    callID
 	calls   map[callID]*call
 	family  family
 	tethers tethers
-	sweeper sweeper
 
 	holding sync.Mutex
 	holders int
@@ -53,8 +53,8 @@ type call struct {
 	err  error         // valid after that
 }
 
-func newFunctions(pid int, out *outbox, stderr *os.File) *functions {
-	return &functions{pid: pid, out: out, stderr: stderr, gone: make(chan struct{}), stillAndIdle: make(chan struct{}), calls: map[callID]*call{}}
+func newFunctions(pid int, out *outbox, stderr *os.File, s sweeper) *functions {
+	return &functions{pid: pid, out: out, stderr: stderr, sweeper: s, gone: make(chan struct{}), stillAndIdle: make(chan struct{}), calls: map[callID]*call{}}
 }
 
 // listen returns when the program is gone. The kernel closes the socket after its last thread has ended, also at an exec.
@@ -102,7 +102,7 @@ func (f *functions) begin(s manager.Start) *call {
 	}
 	if len(f.calls) == 0 {
 		f.family.begin()
-		_ = f.sweeper.watch(f.pid, &f.family) // the tethers work without it
+		f.sweeper.watch(f.pid, &f.family)
 	}
 	f.calls[c.id] = c
 	f.out.send(toProgram{Begin: &beginning{Call: c.id, Start: s, NATSURL: s.NATS.URL}})

@@ -84,10 +84,10 @@ func receiveLeash(socket int) (fd int, _ error) {
 	return fds[0], nil
 }
 
-// keepLeash gives the node's end to a thread that does nothing else, and has its own table of files. A shared table stays open
+// keepLeash gives the node's ends of the leash and the sweeper's pipe to a thread that does nothing else, and has its own table of files. A shared table stays open
 // until the last thread of a killed node has ended, and one of them may hang on a disk.
 // Call it before the node opens files, because the thread keeps a copy of each.
-func keepLeash(fd int) {
+func keepLeash(leash, lifeline int) {
 	unshared := make(chan error)
 	go func() {
 		runtime.LockOSThread()
@@ -98,6 +98,7 @@ func keepLeash(fd int) {
 		}
 	}()
 	if <-unshared == nil { // it needs Linux 5.9
-		_ = unix.Close(fd)
+		_ = unix.Close(leash)
+		_ = unix.Close(lifeline)
 	}
 }

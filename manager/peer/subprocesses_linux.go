@@ -16,7 +16,6 @@ import (
 	"math"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -70,8 +69,7 @@ func (s subprocesses) signal(signal unix.Signal) {
 
 // isNode also knows the sweeper, and the nodes of the program's other clusters.
 func isNode(pid int) bool {
-	name := procinfo.Name(pid)
-	return pid == os.Getpid() || name == firstprocess.NodeName || strings.EqualFold(name, sweeperName)
+	return pid == os.Getpid() || procinfo.Name(pid) == firstprocess.NodeName || procinfo.CommandLine(pid) == sweeperName+"\x00"
 }
 
 // family has the subprocesses that the present functions may have started. Older ones, and their children, are none of them.
@@ -79,6 +77,7 @@ type family struct {
 	trail uint64 // the inode
 	since uint64 // in the unit of Process.StartTime
 	seen  []samehost.Process
+	dying int // the program, if the leash has killed it. It may have the trail for long, as on a disk that hangs
 }
 
 func (f *family) begin() {
@@ -104,7 +103,9 @@ func (f *family) note(pids []int) {
 // followTrail notes the processes that have the trail. It reports whether an older one is among them.
 func (f *family) followTrail() (hasOlder bool) {
 	all, _ := procinfo.All()
-	holders := slices.DeleteFunc(all, func(pid int) bool { return !procinfo.HasSocket(pid, map[uint64]bool{f.trail: true}) })
+	holders := slices.DeleteFunc(all, func(pid int) bool {
+		return pid == f.dying || !procinfo.HasSocket(pid, map[uint64]bool{f.trail: true})
+	})
 	var spared []int
 	for _, pid := range holders {
 		if f.isOlder(pid) {

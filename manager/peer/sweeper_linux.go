@@ -1,101 +1,104 @@
 package peer
 
 // Who kills the subprocesses that a dead node has not seen, such as a daemon or a very new one? The sweeper does.
-// It is a child of the node, begins with the first function, and only waits for the node's end.
+// It is a child of the node, and sleeps until a pipe closes that only the node has open. Then it reads the node's last order.
 
 import (
-	"encoding/json"
+	"encoding/binary"
+	"errors"
+	"io"
+	"log/slog"
 	"os"
 	"syscall"
 	"time"
 
-	"github.com/regent/regent/internal/async"
+	"golang.org/x/sys/unix"
+
 	"github.com/regent/regent/internal/host/firstprocess"
 	"github.com/regent/regent/manager/local/samehost"
 )
 
 // sweep is what must follow the end of the node. The zero value is nothing.
 type sweep struct {
-	Program samehost.Process
+	Program int64
 	Trail   uint64
 	Since   uint64
 }
 
 // sweeper is the node's side of that process.
 type sweeper struct {
-	trail  *os.File
-	socket *os.File        // nil: it has never run
-	ended  <-chan struct{} // closed when it is gone
+	lifeline *os.File // its end of the pipe
+	order    *os.File // is in memory, so the node never waits, and no order is lost
 }
 
-// watch says that functions run from now on. It starts the sweeper if there is none.
-func (s *sweeper) watch(program int, f *family) error {
-	p, err := samehost.Find(program)
+// newSweeper also returns the node's end of the pipe.
+func newSweeper() (_ sweeper, nodesEnd int, _ error) {
+	var ends [2]int
+	if err := unix.Pipe2(ends[:], unix.O_CLOEXEC); err != nil {
+		return sweeper{}, 0, err
+	}
+	order, err := unix.MemfdCreate(sweeperName, unix.MFD_CLOEXEC)
 	if err != nil {
-		return err
+		return sweeper{}, 0, err
 	}
-	if s.socket == nil || async.Closed(s.ended) {
-		if err := s.start(); err != nil {
-			return err
-		}
-	}
-	return s.send(sweep{Program: p, Trail: f.trail, Since: f.since})
+	s := sweeper{os.NewFile(uintptr(ends[0]), "lifeline"), os.NewFile(uintptr(order), "order")}
+	return s, ends[1], s.write(sweep{})
+}
+
+func (s sweeper) write(order sweep) error {
+	return binary.Write(io.NewOffsetWriter(s.order, 0), binary.NativeEndian, order)
+}
+
+// watch says that functions run from now on.
+func (s sweeper) watch(program int, f *family) {
+	_ = s.write(sweep{int64(program), f.trail, f.since}) // the first order has taken the memory
 }
 
 // rest says that no function runs.
-func (s *sweeper) rest() {
-	if s.socket != nil {
-		_ = s.send(sweep{}) // a sweeper that is gone kills nothing
+func (s sweeper) rest() { _ = s.write(sweep{}) }
+
+// keep starts the sweeper, and again if somebody kills it. It gives up, because an init function may fail at each start.
+func (s sweeper) keep(trail *os.File, log *slog.Logger) {
+	const startsMax = 5
+	var err error
+	for range startsMax {
+		err = s.run(trail)
+		time.Sleep(aliveEvery)
 	}
+	log.Warn("Regent-sweeper keeps ending, so a daemon of a function would outlive this node", "err", err)
 }
 
-func (s *sweeper) send(order sweep) error {
-	_ = s.socket.SetWriteDeadline(time.Now().Add(10 * time.Millisecond)) // somebody may have stopped it
-	return json.NewEncoder(s.socket).Encode(order)
-}
-
-func (s *sweeper) start() error {
+func (s sweeper) run(trail *os.File) error {
 	null, err := os.OpenFile(os.DevNull, os.O_RDWR, 0)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = null.Close() }()
-	files := []*os.File{null, null, null, s.trail}
+	files := []*os.File{null, null, null, trail, s.lifeline, s.order}
 	child, _, socket, err := samehost.Reexec(sweeperName, os.ProcAttr{Env: childEnv(), Files: files, Sys: &syscall.SysProcAttr{}})
 	if err != nil {
 		return err
 	}
-	if s.socket != nil {
-		_ = s.socket.Close()
+	_ = socket.Close()
+	state, err := child.Wait()
+	if err != nil {
+		return err
 	}
-	s.socket = socket
-	s.ended = async.Go(func() { _, _ = child.Wait() })
-	return nil
+	return errors.New(state.String())
 }
 
 // runSweeper is the main function of that process.
 func runSweeper() {
 	ignoreSignals()
-	last := lastOrder(json.NewDecoder(os.NewFile(samehost.SocketFD, "node")))
-	if last == (sweep{}) {
+	if _, err := os.NewFile(lifelineFD, "lifeline").Read(make([]byte, 1)); err != io.EOF {
 		return
 	}
-	// A subprocess of another user never ends. The program lives on if its last function has just returned.
-	time.AfterFunc(firstprocess.OrphanMax, func() { os.Exit(1) })
-	for lives(last.Program) {
-		time.Sleep(time.Millisecond)
+	var last sweep
+	order := io.NewSectionReader(os.NewFile(orderFD, "order"), 0, int64(binary.Size(last)))
+	if binary.Read(order, binary.NativeEndian, &last) != nil || last == (sweep{}) {
+		return
 	}
-	left := family{trail: last.Trail, since: last.Since}
+	time.AfterFunc(firstprocess.OrphanMax, func() { os.Exit(1) }) // a subprocess of another user never ends
+	left := family{trail: last.Trail, since: last.Since, dying: int(last.Program)}
 	left.end(os.NewFile(trailFD, "trail"))
-}
-
-// lastOrder returns when the node is gone.
-func lastOrder(orders *json.Decoder) (last sweep) {
-	for {
-		var next sweep
-		if orders.Decode(&next) != nil {
-			return last
-		}
-		last = next
-	}
 }

@@ -25,6 +25,12 @@ const (
 	stderrFD = samehost.SocketFD + 3
 )
 
+// The sweeper has the trail too, and then these.
+const (
+	lifelineFD = trailFD + 1
+	orderFD    = trailFD + 2
+)
+
 // callID counts the calls of functions, from 1.
 type callID uint64
 

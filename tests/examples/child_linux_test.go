@@ -347,6 +347,9 @@ func TestADaemonEndsAfterTheNode(t *testing.T) {
 		return err == nil && procinfo.Name(daemon) == "sleep" && hasState(daemon, "S")
 	})
 	t.Cleanup(func() { _ = syscall.Kill(daemon, syscall.SIGKILL) })
+	first := k.sweeper(0)
+	rig.Check(t, syscall.Kill(first, syscall.SIGKILL))
+	wait.For(t, "the first sweeper is gone", func() bool { return procinfo.Name(first) == "" })
 	sweeper := k.sweeper(0)
 	k.signalNode(0, syscall.SIGKILL)
 	wait.For(t, "the daemon ends", func() bool { return hasEnded(daemon) })
@@ -360,7 +363,7 @@ func (k *tickers) sweeper(i int) int {
 	return k.childNamed(k.childOf(i, "Regent-peer"), "Regent-sweeper")
 }
 
-// Here neither the node nor its sweeper is left, as after "kill -9 $(pidof PROGRAM)".
+// Here neither the node nor its sweeper can act, as after "kill -9 $(pidof PROGRAM)".
 func TestASubprocessDiesWithTheNode(t *testing.T) {
 	k := newTickers(t, "WORKER=1000", "CLOSE=yes")
 	k.start(0, 1)
@@ -368,7 +371,9 @@ func TestASubprocessDiesWithTheNode(t *testing.T) {
 	worker := k.childOf(0, "sleep")
 	t.Cleanup(func() { _ = syscall.Kill(worker, syscall.SIGKILL) })
 	wait.For(t, "the node has seen the subprocess", func() bool { return k.tethers(0) == 1 })
-	rig.Check(t, syscall.Kill(k.sweeper(0), syscall.SIGKILL))
+	sweeper := k.sweeper(0)
+	t.Cleanup(func() { _ = syscall.Kill(sweeper, syscall.SIGKILL) })
+	rig.Check(t, syscall.Kill(sweeper, syscall.SIGSTOP))
 	k.signalNode(0, syscall.SIGKILL)
 	wait.For(t, "the subprocess ends", func() bool { return !hasState(worker, "S") })
 }
@@ -432,7 +437,8 @@ func TestACrashSparesAnOlderProcess(t *testing.T) {
 	k.start(0, 1)
 	k.awaitCalls(0, 1)
 	agent, node := k.childOf(0, "sleep"), k.childOf(0, "Regent-peer")
-	for _, pid := range append(procinfo.Children(node), agent) {
+	k.childNamed(k.sweeper(0), "sleep")
+	for _, pid := range append(procinfo.Descendants(node, 9), agent) {
 		t.Cleanup(func() { _ = syscall.Kill(pid, syscall.SIGKILL) })
 	}
 	k.programs[0].Signal(syscall.SIGKILL)

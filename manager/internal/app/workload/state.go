@@ -168,7 +168,17 @@ func (s *stateSearch) lookAgain(ctx context.Context, place string) (_ trap.Tree,
 		return trap.Tree{}, hasContent(info)
 	}
 	tree := s.read(ctx, trap.Tree{Dir: place}, nil, nil)
+	if tree.IsMixed() && s.worksIn(place) { // no look sees all of a large program, but the state was at its top
+		isTopWhole := storage.Explore(ctx, []string{place}, func(string, fs.DirEntry) bool { return false })
+		return tree, !isTopWhole
+	}
 	return tree, tree.IsPartial
+}
+
+// worksIn takes a path without links.
+func (s *stateSearch) worksIn(place string) bool {
+	dirs := append([]string{s.Dir, s.outline.WorkDir}, s.traces.Dirs...)
+	return slices.ContainsFunc(dirs, func(dir string) bool { return filepath.IsAbs(dir) && s.stays(dir) && disk.WithoutLinks(dir) == place })
 }
 
 // HasOpenState reports whether the app writes to state outside these directories. It asks neither systemd nor Docker.

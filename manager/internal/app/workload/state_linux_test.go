@@ -28,9 +28,17 @@ func TestOnlyAWholeLookForgetsState(t *testing.T) {
 	if err := os.Symlink("unreadable", top+"/unreadable"); err != nil { // even root gets an error
 		t.Fatal(err)
 	}
-	if err := os.MkdirAll(top+"/deep"+strings.Repeat("/d", 20), 0o700); err != nil {
-		t.Fatal(err)
+	for _, dir := range []string{"/deep", "/shop", "/uploads"} {
+		if err := os.MkdirAll(top+dir+strings.Repeat("/d", 20), 0o700); err != nil {
+			t.Fatal(err)
+		}
 	}
+	for _, dir := range []string{"/shop", "/uploads"} {
+		if err := os.WriteFile(top+dir+"/index.php", []byte("<?php"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	app.Dir = top + "/shop"
 	tooLate, cancel := context.WithCancel(t.Context())
 	cancel()
 
@@ -43,6 +51,9 @@ func TestOnlyAWholeLookForgetsState(t *testing.T) {
 		{"deleted", "/deleted", t.Context(), false},
 		{"deleted, and out of time", "/deleted", tooLate, false},
 		{"too deep", "/deep", t.Context(), true},
+		{"beside a large program", "/shop", t.Context(), false},
+		{"beside a large program, and out of time", "/shop", tooLate, true},
+		{"too deep, with a program that is not the app's", "/uploads", t.Context(), true},
 		{"out of time", "/empty", tooLate, true},
 		{"unreadable", "/unreadable", t.Context(), true},
 	} {

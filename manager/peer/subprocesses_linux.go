@@ -16,12 +16,12 @@ import (
 	"math"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/regent/regent/internal/async"
-	"github.com/regent/regent/internal/host/firstprocess"
 	"github.com/regent/regent/internal/host/procinfo"
 	"github.com/regent/regent/manager/local/samehost"
 )
@@ -69,7 +69,11 @@ func (s subprocesses) signal(signal unix.Signal) {
 
 // isNode also knows the sweeper, and the nodes of the program's other clusters.
 func isNode(pid int) bool {
-	return pid == os.Getpid() || procinfo.Name(pid) == firstprocess.NodeName || procinfo.CommandLine(pid) == sweeperName+"\x00"
+	name := procinfo.Name(pid)
+	if name == "exe" { // it still starts. The command line of any other process may wait for a disk
+		name = strings.TrimSuffix(procinfo.CommandLine(pid), "\x00")
+	}
+	return pid == os.Getpid() || strings.EqualFold(name, childName) || strings.EqualFold(name, sweeperName)
 }
 
 // family has the subprocesses that the present functions may have started. Older ones, and their children, are none of them.

@@ -57,15 +57,13 @@ func (s sweeper) watch(program int, f *family) {
 // rest says that no function runs.
 func (s sweeper) rest() { _ = s.write(sweep{}) }
 
-// keep starts the sweeper, and again if somebody kills it. It gives up, because an init function may fail at each start.
+// keep starts the sweeper, and again if somebody kills it. The pause grows, because an init function may fail at each start.
 func (s sweeper) keep(trail *os.File, log *slog.Logger) {
-	const startsMax = 5
-	var err error
-	for range startsMax {
-		err = s.run(trail)
-		time.Sleep(aliveEvery)
+	for pause := time.Second; ; pause = min(2*pause, time.Hour) {
+		err := s.run(trail)
+		time.Sleep(pause) // first, because whoever has killed it may kill the node too
+		log.Warn("Regent-sweeper has ended, and starts again", "err", err)
 	}
-	log.Warn("Regent-sweeper keeps ending, so a daemon of a function would outlive this node", "err", err)
 }
 
 func (s sweeper) run(trail *os.File) error {

@@ -120,17 +120,13 @@ func (t Tree) isSetUp(inside string) bool {
 	return settingsFile.MatchString(name) || shellFile.MatchString(inside) || isOwnSettings || isAsset
 }
 
-// IsMixed reports whether the tree is a home, or has a program too. Then State names it only for a file at its top.
-func (t Tree) IsMixed() bool {
-	if t.Claim == Declared || serviceDir.FindString(t.Dir) == t.Dir {
-		return false
-	}
-	return t.HasProgram || slices.ContainsFunc(t.Files, File.isProgram) || isHome(t.Dir)
-}
-
-// placeIn returns the whole tree, unless that is mixed, or has named data too.
+// placeIn returns the whole tree, unless that is a home, or has a program or named data too.
 func (s Sight) placeIn(t Tree, file string) string {
-	if !t.IsMixed() && !s.hasNamed(t.Dir) {
+	isMixed := t.HasProgram || slices.ContainsFunc(t.Files, File.isProgram) || isHome(t.Dir)
+	if t.Claim == Declared || serviceDir.FindString(t.Dir) == t.Dir {
+		isMixed = false
+	}
+	if !isMixed && !s.hasNamed(t.Dir) {
 		return t.Dir
 	}
 	first, _, isDeeper := strings.Cut(strings.TrimPrefix(file, t.Dir+"/"), "/")

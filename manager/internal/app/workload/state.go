@@ -36,6 +36,7 @@ type Traces struct {
 	Dirs      []string // where its processes have worked
 	Outputs   []string // the files that have got their errors, and so are logs
 	Found     []string // where earlier looks have found state
+	Proofs    *Proofs  // and in which files
 
 	links []string // the symbolic links in its data
 }
@@ -150,13 +151,14 @@ func (s *stateSearch) find(ctx context.Context) []string {
 			sight.Trees = append(sight.Trees, tree)
 		}
 	}
+	s.traces.Proofs.note(sight)
 	for _, dir := range sight.State() {
 		dirs = append(dirs, strings.Replace(dir, "/var/lib/private/", "/var/lib/", 1)) // the key names the link of DynamicUser=
 	}
 	return dirs
 }
 
-// lookAgain reads a place that had state. Only a whole look can show that the state is gone, so any other keeps the place.
+// lookAgain reads a place that had state. A partial look keeps it, unless all files that were its state have gone.
 func (s *stateSearch) lookAgain(ctx context.Context, place string) (_ trap.Tree, isKept bool) {
 	info, err := os.Stat(place)
 	switch {
@@ -168,17 +170,15 @@ func (s *stateSearch) lookAgain(ctx context.Context, place string) (_ trap.Tree,
 		return trap.Tree{}, hasContent(info)
 	}
 	tree := s.read(ctx, trap.Tree{Dir: place}, nil, nil)
-	if tree.IsMixed() && s.worksIn(place) { // no look sees all of a large program, but the state was at its top
-		isTopWhole := storage.Explore(ctx, []string{place}, func(string, fs.DirEntry) bool { return false })
-		return tree, !isTopWhole
+	if !tree.IsPartial {
+		return tree, false
 	}
-	return tree, tree.IsPartial
+	proofs := s.traces.Proofs.in(place)
+	return tree, ctx.Err() != nil || len(proofs) == 0 || slices.ContainsFunc(proofs, s.mayBeState)
 }
 
-// worksIn takes a path without links.
-func (s *stateSearch) worksIn(place string) bool {
-	dirs := append([]string{s.Dir, s.outline.WorkDir}, s.traces.Dirs...)
-	return slices.ContainsFunc(dirs, func(dir string) bool { return filepath.IsAbs(dir) && s.stays(dir) && disk.WithoutLinks(dir) == place })
+func (s *stateSearch) mayBeState(file string) bool {
+	return !within(s.covered, file) && !disk.Missing(file)
 }
 
 // HasOpenState reports whether the app writes to state outside these directories. It asks neither systemd nor Docker.

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -26,7 +27,11 @@ func (m *machine) hasProcess(program string, frozen bool) bool {
 
 // hasSuch gives counts() the directory in /proc of each living process of a program.
 func (m *machine) hasSuch(program string, counts func(process string) bool) bool {
-	first := "/proc/" + m.process()
+	systemd := m.systemd.Load().Process
+	if systemd.Signal(syscall.Signal(0)) != nil { // while the machine is off, a process of another one may get that ID
+		return false
+	}
+	first := fmt.Sprint("/proc/", systemd.Pid)
 	proc := first + "/root/proc"
 	own, _ := os.Readlink(first + "/ns/pid")
 	if shown, _ := os.Readlink(proc + "/1/ns/pid"); shown != own { // a machine that boots sees the processes of all machines at first

@@ -93,6 +93,8 @@ func TestPageTellsTheOutcome(t *testing.T) {
 
 	// A refusal has its reason and its steps.
 	s.must("permit", "scheduler", "false", "--on", "node3@lxw")
+	b.open(site + "/apps/scheduler") // the page hears of that a moment later, and a preview is not live
+	b.sees("main", "not permitted to run the app")
 	b.open(site + "/do?do=drain&node=node1@lxw")
 	b.sees("#confirm", "not possible: some apps can't move.* scheduler can't move: .* web would move to node2@lxw")
 	b.press("confirm", "regent why scheduler")

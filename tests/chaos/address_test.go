@@ -202,7 +202,7 @@ func TestExampleFloatingIP(t *testing.T) {
 	holder = holder%3 + 1
 	l.takeOver("one", holder)
 	l.served("a takeover", same)
-	l.does("stop", "one", "--all")
+	l.does("stop", "one", "--group")
 	l.neverTwoHolders()
 	l.verify()
 	for _, h := range l.net.hosts[1:] {

@@ -79,7 +79,7 @@ func TestExampleAddress(t *testing.T) {
 	c.calm()
 	reaches("after the repair", func(int) bool { return true })
 
-	c.does("stop", "web", "--all")
+	c.does("stop", "web", "--group")
 	for _, h := range c.net.hosts[1:] {
 		wait.For(t, "nothing is left on "+h.name, func() bool { return !hasAddress(h) && !hasMount(h) })
 	}

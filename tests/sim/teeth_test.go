@@ -311,7 +311,7 @@ var teeth = []tooth{
 	{name: "an unknown claim is taken for granted", by: `I2`, edits: []edit{
 		{inMachine + "record.go", "\tr.unanswered++\n", "\tr.unanswered++\n\tif r.op == OpClaim {\n\t\tm.forget(r)\n\t\tm.accepted(r, r.write.Expect+1)\n\t\treturn\n\t}\n"},
 	}},
-	{name: "the answer to an older claim counts", by: `I2|history: (epoch_back|after_end): .*claimed`, edits: []edit{
+	{name: "the answer to an older claim counts", by: `I2|history: (epoch_back|after_end): .*claimed`, also: `machine: .*it runs without its claim`, edits: []edit{
 		{inMachine + "record.go", "func (m *Machine) forget(r *request) {\n\tdelete(m.requests, r.writeID)\n", "func (m *Machine) forget(r *request) {\n\tif r.op != OpClaim {\n\t\tdelete(m.requests, r.writeID)\n\t}\n"},
 		{inMachine + "record.go", "in.Req || r.resolving {", "in.Req || r.resolving && r.op != OpClaim {"},
 	}},
@@ -326,9 +326,9 @@ var teeth = []tooth{
 		{inMachine + "owner.go", "c.state = claimReleased", "c.state, c.end = claimActive, nil"},
 	}},
 	{name: "started on the release, without a claim", by: `I2`, edits: []edit{
-		{inMachine + "takeover.go", "\tcase m.mayClaim(a):\n\t\tm.sendClaim(a)\n\t}\n}", "\tcase a.rec.Owner.Empty() && a.run == nil:\n\t\ta.claim = &claim{epoch: m.allotEpoch(a), nonce: policy.Nonce(m.cfg.NewID()), session: m.lease.Session()}\n\t\tm.start(a, a.claim, nil)\n\t}\n}"},
+		{inMachine + "takeover.go", "\tcase m.mayClaim(a):\n\t\tm.sendClaim(a)\n\t}\n}", "\tcase a.rec.Owner.Empty() && a.run == nil:\n\t\ta.claim = &claim{epoch: m.allotEpoch(a), nonce: policy.Nonce(m.cfg.NewID()), session: m.lease.Session()}\n\t\tm.start(a, a.claim, nil, false)\n\t}\n}"},
 	}},
-	{name: "an own landed claim can't be claimed", by: `I5|why: .*starting: that would pass`, edits: []edit{
+	{name: "an own landed claim can't be claimed", by: `I5|why: .*starting: that would pass`, also: `why: .*stopping: that would pass`, edits: []edit{
 		{inMachine + "claim.go", "\tcase m.owns(a):\n\t\treturn true\n", ""},
 		{inMachine + "owner.go", "\tm.release(a)\n}\n\n// release gives", "}\n\n// release gives"},
 	}},

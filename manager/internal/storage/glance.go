@@ -14,33 +14,35 @@ import (
 	"github.com/regent/regent/policy/appdata"
 )
 
-// A node repeats a glance as long as it runs, so these limits keep it at a few milliseconds.
-const (
-	glanceDepth   = 8
-	glanceDirsMax = 200
-	glanceNames   = 5000
-)
+// Reach limits a look at a tree.
+type Reach struct{ depth, dirs, names, namesInDir int }
+
+// Near takes a few milliseconds, because a node repeats a glance as long as it runs.
+func Near() Reach { return Reach{depth: 8, dirs: 200, names: 5000, namesInDir: namesAtOnce} }
+
+// Far may take a second, so it is only for a question that Near has left open.
+func Far() Reach { return Reach{depth: 64, dirs: 20_000, names: 100_000, namesInDir: 100_000} }
 
 // Glance calls visit() for the entries below some directories, level by level. It opens no file, and follows no link
 // below the top. It skips what it can't read, and blocks if a disk hangs.
 func Glance(ctx context.Context, dirs []string, visit func(path string, entry fs.DirEntry)) {
-	Explore(ctx, dirs, func(path string, entry fs.DirEntry) bool {
+	Explore(ctx, dirs, Near(), func(path string, entry fs.DirEntry) bool {
 		visit(path, entry)
 		return true
 	})
 }
 
 // Explore is like Glance, but visit() chooses the directories that it enters. It reports whether it has seen all of their entries.
-func Explore(ctx context.Context, dirs []string, visit func(path string, entry fs.DirEntry) (enter bool)) (isWhole bool) {
+func Explore(ctx context.Context, dirs []string, reach Reach, visit func(path string, entry fs.DirEntry) (enter bool)) (isWhole bool) {
 	opened, seen := 0, 0
 	isWhole = true
-	for range glanceDepth {
+	for range reach.depth {
 		var below []string
 		for _, dir := range dirs {
-			if opened == glanceDirsMax || seen >= glanceNames || ctx.Err() != nil {
+			if opened == reach.dirs || seen >= reach.names || ctx.Err() != nil {
 				return false
 			}
-			entries, areAll := firstEntries(dir)
+			entries, areAll := firstEntries(dir, reach.namesInDir)
 			isWhole = isWhole && areAll
 			opened++
 			seen += len(entries)
@@ -61,19 +63,19 @@ func Explore(ctx context.Context, dirs []string, visit func(path string, entry f
 
 // FirstEntries returns the entries of a small directory, and a part of a large one.
 func FirstEntries(dir string) []fs.DirEntry {
-	entries, _ := firstEntries(dir)
+	entries, _ := firstEntries(dir, namesAtOnce)
 	return entries
 }
 
-func firstEntries(dir string) (_ []fs.DirEntry, areAll bool) {
+func firstEntries(dir string, limit int) (_ []fs.DirEntry, areAll bool) {
 	file, err := os.Open(dir + "/.") // the dot keeps it from opening a pipe or a device
 	if err != nil {
 		return nil, false
 	}
 	defer func() { _ = file.Close() }()
-	entries, err := file.ReadDir(namesAtOnce) // a part is enough
+	entries, err := file.ReadDir(limit)
 	slices.SortFunc(entries, func(a, b fs.DirEntry) int { return strings.Compare(a.Name(), b.Name()) })
-	return entries, len(entries) < namesAtOnce && (err == nil || err == io.EOF)
+	return entries, len(entries) < limit && (err == nil || err == io.EOF)
 }
 
 // IsLocalDir reports whether a directory exists, and lies on no storage that all machines share.

@@ -72,7 +72,6 @@ type Reloader struct {
 	escapes map[policy.App]string // the remarks of remarkEscape
 
 	watched sync.Map // policy.App → *watched
-	proofs  sync.Map // policy.App → *workload.Proofs
 
 	printing sync.Mutex
 	printer  config.Printer

@@ -57,8 +57,7 @@ func (r *Reloader) WatchState(app workload.Definition, i *run.Instance) (end fun
 
 // earlierTraces returns what the app's record remembers. A file need not be open at each look, or in each instance.
 func (r *Reloader) earlierTraces(app policy.App) workload.Traces {
-	proofs, _ := r.proofs.LoadOrStore(app, &workload.Proofs{})
-	t := workload.Traces{Thorough: true, Proofs: proofs.(*workload.Proofs)}
+	t := workload.Traces{Thorough: true}
 	if known := r.Runners.Copies.Steering(app).Stranded; known.Node == r.Roster.Self && !known.Accepted {
 		t.Found, t.Since = known.Dirs, known.Since.UTC()
 	}

@@ -36,7 +36,6 @@ type Traces struct {
 	Dirs      []string // where its processes have worked
 	Outputs   []string // the files that have got their errors, and so are logs
 	Found     []string // where earlier looks have found state
-	Proofs    *Proofs  // and in which files
 
 	links []string // the symbolic links in its data
 }
@@ -80,6 +79,7 @@ type stateSearch struct {
 	mounts  func() []procinfo.Mount // most looks find no file, and need none
 	named   []string                // the data and the disks of the group
 	covered []string                // the same with "disposable", and each path also without links
+	doubted []string                // large places that had state, and in which a glance finds none
 }
 
 // MountTableOnce returns a value for Definition.MountTable.
@@ -127,8 +127,29 @@ func within(dirs []string, file string) bool {
 	return slices.ContainsFunc(dirs, func(dir string) bool { return appdata.Contains(dir, file) })
 }
 
-// find returns trap.App.State, without that of the table of services.
+// find returns trap.App.State, without that of the table of services. A place that had state keeps it until a look has seen all of it.
 func (s *stateSearch) find(ctx context.Context) []string {
+	seen, kept := s.look(ctx)
+	for _, place := range kept {
+		if target := disk.WithoutLinks(place); !overlaps(seen, target) && storage.IsLocalDir(target) {
+			s.doubted = append(s.doubted, target)
+		}
+	}
+	if len(s.doubted) > 0 && ctx.Err() == nil {
+		seen, kept = s.look(ctx)
+	}
+	for _, dir := range seen {
+		kept = append(kept, strings.Replace(dir, "/var/lib/private/", "/var/lib/", 1)) // the key names the link of DynamicUser=
+	}
+	return kept
+}
+
+func overlaps(dirs []string, dir string) bool {
+	return slices.ContainsFunc(dirs, func(each string) bool { return appdata.Contains(each, dir) || appdata.Contains(dir, each) })
+}
+
+// look returns where it sees state, and the earlier places that it can't clear.
+func (s *stateSearch) look(ctx context.Context) (seen, kept []string) {
 	sight := trap.Sight{Since: s.traces.Since, Named: s.named, Open: s.openFiles()}
 	for _, dir := range s.outline.StateDirs {
 		if target := disk.WithoutLinks(dir); !within(s.covered, dir) && !within(s.covered, target) && storage.IsLocalDir(dir) {
@@ -139,26 +160,21 @@ func (s *stateSearch) find(ctx context.Context) []string {
 		sight.Trees = append(sight.Trees, s.linkedTrees(ctx)...)
 		sight.Trees = append(sight.Trees, s.otherTrees(ctx)...)
 	}
-	var dirs []string
 	for _, place := range s.traces.Found { // a file need not be open at each look
 		target := disk.WithoutLinks(place)
 		if !filepath.IsAbs(place) || within(s.covered, place) || !s.stays(target) {
 			continue
 		}
-		if tree, isKept := s.lookAgain(ctx, target); isKept {
-			dirs = append(dirs, place)
-		} else {
-			sight.Trees = append(sight.Trees, tree)
+		tree, isKept := s.lookAgain(ctx, target)
+		sight.Trees = append(sight.Trees, tree)
+		if isKept {
+			kept = append(kept, place)
 		}
 	}
-	s.traces.Proofs.note(sight)
-	for _, dir := range sight.State() {
-		dirs = append(dirs, strings.Replace(dir, "/var/lib/private/", "/var/lib/", 1)) // the key names the link of DynamicUser=
-	}
-	return dirs
+	return sight.State(), kept
 }
 
-// lookAgain reads a place that had state. A partial look keeps it, unless all files that were its state have gone.
+// lookAgain reads a place that had state. A partial look keeps it.
 func (s *stateSearch) lookAgain(ctx context.Context, place string) (_ trap.Tree, isKept bool) {
 	info, err := os.Stat(place)
 	switch {
@@ -170,15 +186,7 @@ func (s *stateSearch) lookAgain(ctx context.Context, place string) (_ trap.Tree,
 		return trap.Tree{}, hasContent(info)
 	}
 	tree := s.read(ctx, trap.Tree{Dir: place}, nil, nil)
-	if !tree.IsPartial {
-		return tree, false
-	}
-	proofs := s.traces.Proofs.in(place)
-	return tree, ctx.Err() != nil || len(proofs) == 0 || slices.ContainsFunc(proofs, s.mayBeState)
-}
-
-func (s *stateSearch) mayBeState(file string) bool {
-	return !within(s.covered, file) && !disk.Missing(file)
+	return tree, tree.IsPartial
 }
 
 // HasOpenState reports whether the app writes to state outside these directories. It asks neither systemd nor Docker.
@@ -313,7 +321,11 @@ func (s *stateSearch) read(ctx context.Context, t trap.Tree, users []int, ofJobs
 	isMount := func(dir string) bool {
 		return slices.ContainsFunc(s.mounts(), func(m procinfo.Mount) bool { return m.Path == dir })
 	}
-	t.IsPartial = !storage.Explore(ctx, []string{t.Dir}, func(file string, entry fs.DirEntry) (enter bool) {
+	reach := storage.Near()
+	if overlaps(s.doubted, target) {
+		reach = storage.Far()
+	}
+	t.IsPartial = !storage.Explore(ctx, []string{t.Dir}, reach, func(file string, entry fs.DirEntry) (enter bool) {
 		real := target + strings.TrimPrefix(file, t.Dir)
 		if within(s.covered, file) || within(s.covered, real) || isMount(real) && !s.stays(real) {
 			return false

@@ -71,6 +71,7 @@ func runChild(parent int) {
 	}
 	f.level.Set(first.Level)
 	f.family.trail = first.Trail
+	f.family.marked.mark = first.Mark
 	manager.Protect()
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()

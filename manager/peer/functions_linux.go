@@ -54,7 +54,8 @@ type call struct {
 }
 
 func newFunctions(pid int, out *outbox, stderr *os.File, s sweeper) *functions {
-	return &functions{pid: pid, out: out, stderr: stderr, sweeper: s, gone: make(chan struct{}), stillAndIdle: make(chan struct{}), calls: map[callID]*call{}}
+	return &functions{pid: pid, out: out, stderr: stderr, sweeper: s, family: family{program: pid},
+		gone: make(chan struct{}), stillAndIdle: make(chan struct{}), calls: map[callID]*call{}}
 }
 
 // listen returns when the program is gone. The kernel closes the socket after its last thread has ended, also at an exec.
@@ -102,7 +103,7 @@ func (f *functions) begin(s manager.Start) *call {
 	}
 	if len(f.calls) == 0 {
 		f.family.begin()
-		f.sweeper.watch(f.pid, &f.family)
+		f.sweeper.watch(&f.family)
 	}
 	f.calls[c.id] = c
 	f.out.send(toProgram{Begin: &beginning{Call: c.id, Start: s, NATSURL: s.NATS.URL}})
@@ -184,6 +185,7 @@ func (f *functions) lookAtFamily() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.family.note(now)
+	f.family.followMark()
 	if len(f.calls) > 0 { // the last function may have returned meanwhile
 		f.tethers.keepOnly(f.family.seen)
 	}
@@ -204,7 +206,7 @@ func (f *functions) hold(ctx context.Context) (err error) {
 			return err
 		}
 		f.mu.Lock()
-		f.stopped = stopSubprocesses(f.pid, &f.family)
+		f.stopped = stopSubprocesses(&f.family)
 		f.mu.Unlock()
 	}
 	f.holders++

@@ -65,7 +65,7 @@ func (p Program) runInChild(ctx context.Context) error {
 		return fmt.Errorf("%w: %w", errNoChild, err)
 	}
 	passOn(par.trail)
-	par.send(toNode{Settings: &p.Settings, Trail: par.inode})
+	par.send(toNode{Settings: &p.Settings, Trail: par.inode, Mark: markProgram()})
 	stopSignals := async.Start(context.Background(), func(alive context.Context) {
 		for async.Sleep(alive, aliveEvery) {
 			par.send(toNode{})

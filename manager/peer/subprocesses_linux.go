@@ -5,9 +5,10 @@ package peer
 //
 //   - They stand still with the program, and die with it if the node kills it then.
 //   - When the program ends while a function runs, the node kills those that have begun meanwhile. It knows them from a look
-//     in each second, and by the trail: a socket that they inherit. Either way alone would miss some.
+//     in each second, by the trail, which is a socket that they inherit, and by the mark (see mark_linux.go).
+//     Each way alone would miss some: many programs close their files, and a login resets the mark.
 //   - The node reports the end of the function only when they are gone. Otherwise the lease runs out.
-//   - If the node dies first, the kernel kills those that the node has seen, and the sweeper those with the trail.
+//   - If the node dies first, the kernel kills those that the node has seen, and the sweeper those with the trail or the mark.
 //     Both are needed, because the sweeper may die with the node. See tether_linux.go and sweeper_linux.go.
 
 import (
@@ -46,12 +47,13 @@ func passOn(trail *os.File) {
 type subprocesses []int
 
 // stopSubprocesses needs a program that is held.
-func stopSubprocesses(program int, f *family) (stopped subprocesses) {
+func stopSubprocesses(f *family) (stopped subprocesses) {
 	f.followTrail()
+	f.marked.forgetStrangers()
 	for complete := false; !complete; {
 		complete = true
-		f.note(nil)
-		for _, pid := range append(f.pids(), procinfo.Descendants(program, math.MaxInt)[1:]...) {
+		f.followMark()
+		for _, pid := range append(f.pids(), procinfo.Descendants(f.program, math.MaxInt)[1:]...) {
 			if !isNode(pid) && !slices.Contains(stopped, pid) && unix.Kill(pid, unix.SIGSTOP) == nil {
 				stopped = append(stopped, pid)
 				complete = false
@@ -78,10 +80,12 @@ func isNode(pid int) bool {
 
 // family has the subprocesses that the present functions may have started. Older ones, and their children, are none of them.
 type family struct {
-	trail uint64 // the inode
-	since uint64 // in the unit of Process.StartTime
-	seen  []samehost.Process
-	dying int // the program, if the leash has killed it. It may have the trail for long, as on a disk that hangs
+	program int
+	isDying bool   // the leash has killed the program. It may have the trail for long, as on a disk that hangs
+	trail   uint64 // the inode
+	marked  marked
+	since   uint64 // in the unit of Process.StartTime
+	seen    []samehost.Process
 }
 
 func (f *family) begin() {
@@ -90,6 +94,7 @@ func (f *family) begin() {
 	_ = unix.ClockGettime(unix.CLOCK_BOOTTIME, &now) // without a time, no process is older
 	f.since = uint64(now.Nano() / (1e9 / ticksPerSecond))
 	f.seen = nil
+	f.marked.forgetStrangers()
 }
 
 // note adds those of the processes that are not older, with their descendants. It keeps those that have lost their parents.
@@ -107,9 +112,7 @@ func (f *family) note(pids []int) {
 // followTrail notes the processes that have the trail. It reports whether an older one is among them.
 func (f *family) followTrail() (hasOlder bool) {
 	all, _ := procinfo.All()
-	holders := slices.DeleteFunc(all, func(pid int) bool {
-		return pid == f.dying || !procinfo.HasSocket(pid, map[uint64]bool{f.trail: true})
-	})
+	holders := slices.DeleteFunc(all, func(pid int) bool { return !f.hasTrail(pid) })
 	var spared []int
 	for _, pid := range holders {
 		if f.isOlder(pid) {
@@ -118,6 +121,30 @@ func (f *family) followTrail() (hasOlder bool) {
 	}
 	f.note(slices.DeleteFunc(holders, func(pid int) bool { return slices.Contains(spared, pid) }))
 	return len(spared) > 0
+}
+
+func (f *family) hasTrail(pid int) bool {
+	return !(f.isDying && pid == f.program) && procinfo.HasSocket(pid, map[uint64]bool{f.trail: true})
+}
+
+// followMark notes the processes that have the mark.
+func (f *family) followMark() {
+	known := f.pids()
+	f.note(slices.DeleteFunc(f.marked.search(), func(pid int) bool {
+		return pid == f.program || slices.Contains(known, pid) || f.comesFromOlder(pid)
+	}))
+}
+
+// comesFromOlder reports whether a process with the mark is older, or has such an ancestor other than the program.
+func (f *family) comesFromOlder(pid int) bool {
+	for pid != f.program && f.marked.has(pid) {
+		if f.isOlder(pid) {
+			return true
+		}
+		stat, _ := procinfo.StatOf(pid) // one that has ended has no parent
+		pid = stat.Parent
+	}
+	return false
 }
 
 func (f *family) isOlder(pid int) bool {
@@ -140,9 +167,14 @@ func lives(p samehost.Process) bool {
 // end follows the end of the program. It returns when the subprocesses are gone, which is never if one has another user.
 func (f *family) end(trail io.Reader) {
 	closed := async.Go(func() { _, _ = io.Copy(io.Discard, trail) })
+	f.marked.forgetStrangers()
+	if f.hasTrail(f.program) { // it has called exec, and is now an older process like any other
+		f.program = 0
+	}
 	for {
 		isExplained := async.ReceiveWithin(context.Background(), closed, 10*time.Millisecond) || f.followTrail()
-		f.note(nil)
+		f.followMark()
+		f.followMark() // a daemon may have forked and ended during the first search
 		if isExplained && len(f.seen) == 0 {
 			return
 		}

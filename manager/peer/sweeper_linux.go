@@ -1,6 +1,6 @@
 package peer
 
-// Who kills the subprocesses that a dead node has not seen, such as a daemon or a very new one? The sweeper does.
+// Who kills the subprocesses that a dead node has not seen, such as a very new one? The sweeper does.
 // It is a child of the node, and sleeps until a pipe closes that only the node has open. Then it reads the node's last order.
 
 import (
@@ -22,6 +22,7 @@ import (
 type sweep struct {
 	Program int64
 	Trail   uint64
+	Mark    uint64
 	Since   uint64
 }
 
@@ -50,19 +51,24 @@ func (s sweeper) write(order sweep) error {
 }
 
 // watch says that functions run from now on.
-func (s sweeper) watch(program int, f *family) {
-	_ = s.write(sweep{int64(program), f.trail, f.since}) // the first order has taken the memory
+func (s sweeper) watch(f *family) {
+	_ = s.write(sweep{int64(f.program), f.trail, f.marked.mark, f.since}) // the first order has taken the memory
 }
 
 // rest says that no function runs.
 func (s sweeper) rest() { _ = s.write(sweep{}) }
 
-// keep starts the sweeper, and again if somebody kills it. The pause grows, because an init function may fail at each start.
+// keep starts the sweeper, and again if somebody kills it. The pause grows while it ends early, because an init function may fail at each start.
 func (s sweeper) keep(trail *os.File, log *slog.Logger) {
-	for pause := time.Second; ; pause = min(2*pause, time.Hour) {
+	for pause := time.Duration(0); ; pause = min(2*pause+time.Second, time.Hour) {
+		began := time.Now()
 		err := s.run(trail)
-		time.Sleep(pause) // first, because whoever has killed it may kill the node too
-		log.Warn("Regent-sweeper has ended, and starts again", "err", err)
+		if time.Since(began) > time.Minute {
+			pause = 0
+		}
+		time.Sleep(time.Second) // first, because whoever has killed it may kill the node too
+		log.Warn("Regent-sweeper has ended, and starts again", "err", err, "after", pause)
+		time.Sleep(pause)
 	}
 }
 
@@ -97,6 +103,6 @@ func runSweeper() {
 		return
 	}
 	time.AfterFunc(firstprocess.OrphanMax, func() { os.Exit(1) }) // a subprocess of another user never ends
-	left := family{trail: last.Trail, since: last.Since, dying: int(last.Program)}
+	left := family{program: int(last.Program), isDying: true, trail: last.Trail, marked: marked{mark: last.Mark}, since: last.Since}
 	left.end(os.NewFile(trailFD, "trail"))
 }

@@ -39,6 +39,7 @@ type toNode struct {
 	Level    slog.Level // the lowest that its log takes
 	Settings *Settings  // only in the first message
 	Trail    uint64     // the inode; only in the first message
+	Mark     uint64     // only in the first message
 	Returned *returned
 	Stop     bool
 }

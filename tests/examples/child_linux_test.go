@@ -297,9 +297,7 @@ func TestAProcessOfAnInitFunctionDoesNotKeepTheProgramAlive(t *testing.T) {
 func TestASubprocessStandsStillWithItsProgram(t *testing.T) {
 	k := newTickers(t, "LINGER=4s", "WORKER=100")
 	k.startAll()
-	k.awaitCalls(0, 1)
-	worker := k.childOf(0, "sleep")
-	t.Cleanup(func() { _ = syscall.Kill(worker, syscall.SIGKILL) })
+	worker := k.worker(0)
 	defer k.cutOffFirst()()
 	wait.For(t, "the subprocess stands still", func() bool { return hasState(worker, "T") })
 	k.programs[0].Signal(syscall.SIGKILL)
@@ -307,23 +305,21 @@ func TestASubprocessStandsStillWithItsProgram(t *testing.T) {
 }
 
 func TestACrashEndsTheSubprocessesBeforeTheFailover(t *testing.T) {
-	for name, c := range map[string]struct {
-		env  []string
-		wait time.Duration
-	}{
-		"a new one":                 {[]string{"WORKER=100"}, 0},
-		"one that closes its files": {[]string{"WORKER=100", "CLOSE=yes"}, 5 * time.Second}, // for the node's next look
+	for name, env := range map[string][]string{
+		"a daemon that closes its files":  {"DAEMON=yes", "CLOSE=yes"},
+		"a daemon that resets its limits": {"DAEMON=yes", "RESET=yes"},
+		"a child that does both":          {"CLOSE=yes", "RESET=yes"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			k := newTickers(t, "LEASE=20s")
 			k.start(1, 3)
 			k.start(2, 3)
-			k.env = append(k.env, c.env...)
+			k.env = append(append(k.env, "WORKER=100"), env...)
 			k.start(0, 3)
-			k.awaitCalls(0, 1)
-			worker := k.childOf(0, "sleep")
-			t.Cleanup(func() { _ = syscall.Kill(worker, syscall.SIGKILL) })
-			time.Sleep(c.wait)
+			worker := k.worker(0)
+			if !slices.Contains(env, "DAEMON=yes") {
+				wait.For(t, "the node has seen the subprocess", func() bool { return k.tethers(0) == 1 })
+			}
 			before := strings.Count(k.programs[1].Stderr(), "the function begins")
 			k.programs[0].Signal(syscall.SIGKILL)
 			k.awaitCalls(1, before+1)
@@ -335,18 +331,24 @@ func TestACrashEndsTheSubprocessesBeforeTheFailover(t *testing.T) {
 	}
 }
 
-// The node never sees a daemon, so only the sweeper can find it.
-func TestADaemonEndsAfterTheNode(t *testing.T) {
-	k := newTickers(t, "WORKER=1000", "DAEMON=yes")
-	k.start(0, 1)
-	k.awaitCalls(0, 1)
-	var daemon int
-	wait.For(t, "the daemon runs", func() bool {
-		text, _ := os.ReadFile(k.File("daemon")) // it comes later
-		_, err := fmt.Sscanln(string(text), &daemon)
-		return err == nil && procinfo.Name(daemon) == "sleep" && hasState(daemon, "S")
+// worker returns the process that the function has started.
+func (k *tickers) worker(i int) (pid int) {
+	k.t.Helper()
+	k.awaitCalls(i, 1)
+	wait.For(k.t, "the subprocess runs", func() bool {
+		text, _ := os.ReadFile(k.File("worker")) // it comes later
+		_, err := fmt.Sscanln(string(text), &pid)
+		return err == nil && procinfo.Name(pid) == "sleep" && hasState(pid, "S")
 	})
-	t.Cleanup(func() { _ = syscall.Kill(daemon, syscall.SIGKILL) })
+	k.t.Cleanup(func() { _ = syscall.Kill(pid, syscall.SIGKILL) })
+	return pid
+}
+
+// The node's looks don't find a daemon without the mark, so only the sweeper can end it.
+func TestADaemonEndsAfterTheNode(t *testing.T) {
+	k := newTickers(t, "WORKER=1000", "DAEMON=yes", "RESET=yes")
+	k.start(0, 1)
+	daemon := k.worker(0)
 	first := k.sweeper(0)
 	rig.Check(t, syscall.Kill(first, syscall.SIGKILL))
 	wait.For(t, "the first sweeper is gone", func() bool { return procinfo.Name(first) == "" })
@@ -354,6 +356,30 @@ func TestADaemonEndsAfterTheNode(t *testing.T) {
 	k.signalNode(0, syscall.SIGKILL)
 	wait.For(t, "the daemon ends", func() bool { return hasEnded(daemon) })
 	wait.For(t, "the sweeper ends", func() bool { return hasEnded(sweeper) })
+}
+
+// The node stands still while the daemon begins, so it has never seen it.
+func TestAnUnseenDaemonEndsByItsMark(t *testing.T) {
+	for _, victim := range []string{"the node", "the program"} {
+		t.Run(victim, func(t *testing.T) {
+			k := newTickers(t, "WORKER=1000", "DAEMON=yes", "CLOSE=yes", "AFTER=go", "LEASE=60s")
+			k.start(0, 1)
+			k.awaitCalls(0, 1)
+			k.sweeper(0)
+			node := k.childOf(0, "Regent-peer")
+			t.Cleanup(func() { _ = syscall.Kill(node, syscall.SIGKILL) })
+			k.signalNode(0, syscall.SIGSTOP)
+			rig.Check(t, os.WriteFile(k.File("go"), nil, 0o600))
+			daemon := k.worker(0)
+			if victim == "the node" {
+				k.signalNode(0, syscall.SIGKILL)
+			} else {
+				k.programs[0].Signal(syscall.SIGKILL)
+				rig.Check(t, syscall.Kill(node, syscall.SIGCONT))
+			}
+			wait.For(t, "the daemon ends", func() bool { return hasEnded(daemon) })
+		})
+	}
 }
 
 func hasEnded(pid int) bool { return procinfo.Name(pid) == "" || hasState(pid, "Z") }
@@ -365,11 +391,9 @@ func (k *tickers) sweeper(i int) int {
 
 // Here neither the node nor its sweeper can act, as after "kill -9 $(pidof PROGRAM)".
 func TestASubprocessDiesWithTheNode(t *testing.T) {
-	k := newTickers(t, "WORKER=1000", "CLOSE=yes")
+	k := newTickers(t, "WORKER=1000", "DAEMON=yes", "CLOSE=yes")
 	k.start(0, 1)
-	k.awaitCalls(0, 1)
-	worker := k.childOf(0, "sleep")
-	t.Cleanup(func() { _ = syscall.Kill(worker, syscall.SIGKILL) })
+	worker := k.worker(0)
 	wait.For(t, "the node has seen the subprocess", func() bool { return k.tethers(0) == 1 })
 	sweeper := k.sweeper(0)
 	t.Cleanup(func() { _ = syscall.Kill(sweeper, syscall.SIGKILL) })
@@ -382,9 +406,7 @@ func TestASubprocessDiesWithTheNode(t *testing.T) {
 func TestASubprocessOutlivesAPlannedStop(t *testing.T) {
 	k := newTickers(t, "WORKER=1000")
 	k.start(0, 1)
-	k.awaitCalls(0, 1)
-	worker := k.childOf(0, "sleep")
-	t.Cleanup(func() { _ = syscall.Kill(worker, syscall.SIGKILL) })
+	worker := k.worker(0)
 	wait.For(t, "the node has seen the subprocess", func() bool { return k.tethers(0) == 1 })
 	sweeper := k.sweeper(0)
 	k.programs[0].Terminate()

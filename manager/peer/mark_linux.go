@@ -16,7 +16,7 @@ import (
 var markProgram = sync.OnceValue(func() uint64 {
 	var limit unix.Rlimit
 	_ = unix.Getrlimit(unix.RLIMIT_LOCKS, &limit) // can't fail for this resource
-	limit.Cur = 1<<62 | rand.Uint64N(1<<62)
+	limit.Cur = 1<<31 | rand.Uint64N(1<<30)       // a kernel with 32 bits keeps no larger one
 	_ = unix.Setrlimit(unix.RLIMIT_LOCKS, &limit) // fails below a hard limit, and then no process has the mark
 	return limit.Cur
 })

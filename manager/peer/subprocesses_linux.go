@@ -80,12 +80,13 @@ func isNode(pid int) bool {
 
 // family has the subprocesses that the present functions may have started. Older ones, and their children, are none of them.
 type family struct {
-	program int
-	isDying bool   // the leash has killed the program. It may have the trail for long, as on a disk that hangs
-	trail   uint64 // the inode
-	marked  marked
-	since   uint64 // in the unit of Process.StartTime
-	seen    []samehost.Process
+	program    int
+	isDying    bool   // the leash has killed the program. It may have the trail for long, as on a disk that hangs
+	isReplaced bool   // the program has called exec, and so is an older process like any other
+	trail      uint64 // the inode
+	marked     marked
+	since      uint64 // in the unit of Process.StartTime
+	seen       []samehost.Process
 }
 
 func (f *family) begin() {
@@ -135,7 +136,7 @@ func (f *family) followMark() {
 	}))
 }
 
-// comesFromOlder reports whether a process with the mark is older, or has such an ancestor other than the program.
+// comesFromOlder reports whether a process with the mark is older, or has such an ancestor. The program is none while it is itself.
 func (f *family) comesFromOlder(pid int) bool {
 	for pid != f.program && f.marked.has(pid) {
 		if f.isOlder(pid) {
@@ -144,7 +145,7 @@ func (f *family) comesFromOlder(pid int) bool {
 		stat, _ := procinfo.StatOf(pid) // one that has ended has no parent
 		pid = stat.Parent
 	}
-	return false
+	return pid == f.program && f.isReplaced
 }
 
 func (f *family) isOlder(pid int) bool {
@@ -168,9 +169,9 @@ func lives(p samehost.Process) bool {
 func (f *family) end(trail io.Reader) {
 	closed := async.Go(func() { _, _ = io.Copy(io.Discard, trail) })
 	f.marked.forgetStrangers()
-	if f.hasTrail(f.program) { // it has called exec, and is now an older process like any other
-		f.program = 0
-	}
+	f.isReplaced = f.hasTrail(f.program)
+	f.note(nil)
+	f.pids().signal(unix.SIGKILL) // first, because a search of many processes takes time
 	for {
 		isExplained := async.ReceiveWithin(context.Background(), closed, 10*time.Millisecond) || f.followTrail()
 		f.followMark()

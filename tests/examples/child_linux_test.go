@@ -336,7 +336,7 @@ func (k *tickers) worker(i int) (pid int) {
 	k.t.Helper()
 	k.awaitCalls(i, 1)
 	wait.For(k.t, "the subprocess runs", func() bool {
-		text, _ := os.ReadFile(k.File("worker")) // it comes later
+		text, _ := os.ReadFile(k.File(fmt.Sprint("data", i, ".worker"))) // it comes later
 		_, err := fmt.Sscanln(string(text), &pid)
 		return err == nil && procinfo.Name(pid) == "sleep" && hasState(pid, "S")
 	})

@@ -1,6 +1,6 @@
 // Ticker is a program with the root package, for tests. While its function "tick" runs, it adds a line to the file $TICKS
 // every 20 ms: the time in nanoseconds, its peer, and the epoch. The function needs $LINGER to return. With $JOB it is a job.
-// With $WORKER it also starts a process that lasts for so many seconds. Its ID is in the file "worker". It waits for the file $AFTER,
+// With $WORKER it also starts a process that lasts for so many seconds. Its ID is in the file $DIR.worker. It waits for the file $AFTER,
 // closes its inherited files with $CLOSE, resets its limit on locks with $RESET, and loses its parent with $DAEMON.
 // SIGUSR1 starts 600 goroutines that compute for six seconds.
 package main
@@ -35,8 +35,8 @@ func tick(ctx context.Context, s regent.Start) error {
 		const script = `[ -z "$CLOSE" ] || for fd in {3..99}; do exec {fd}>&-; done
 			[ -z "$RESET" ] || ulimit -Sx hard
 			until [ -e "${AFTER:-.}" ]; do sleep 0.05; done
-			[ -z "$DAEMON" ] || { setsid sleep "$0" & echo $! >worker; exit; }
-			echo $$ >worker
+			[ -z "$DAEMON" ] || { setsid sleep "$0" & echo $! >"$DIR.worker"; exit; }
+			echo $$ >"$DIR.worker"
 			exec sleep "$0"`
 		if err := exec.Command("bash", "-c", script, seconds).Start(); err != nil {
 			return err

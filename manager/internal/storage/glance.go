@@ -20,7 +20,7 @@ type Reach struct{ depth, dirs, names, namesInDir int }
 // Near takes a few milliseconds, because a node repeats a glance as long as it runs.
 func Near() Reach { return Reach{depth: 8, dirs: 200, names: 5000, namesInDir: namesAtOnce} }
 
-// Far may take a second, so it is only for a question that Near has left open.
+// Far may take seconds, so it is only for a question that Near has left open.
 func Far() Reach { return Reach{depth: 64, dirs: 20_000, names: 100_000, namesInDir: 100_000} }
 
 // Glance calls visit() for the entries below some directories, level by level. It opens no file, and follows no link

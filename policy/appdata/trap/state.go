@@ -63,6 +63,10 @@ type Sight struct {
 
 // State returns the directories in which the app has state, sorted. A file that has no directory of its own stands for itself.
 func (s Sight) State() []string {
+	s.Trees = slices.Clone(s.Trees)
+	for i, t := range s.Trees { // once for all files of a tree
+		s.Trees[i].HasProgram = t.HasProgram || slices.ContainsFunc(t.Files, File.isProgram)
+	}
 	var dirs []string
 	for _, t := range s.Trees {
 		for _, f := range t.state(s.Since) {
@@ -93,8 +97,11 @@ func (t Tree) state(since time.Time) (found []File) {
 			newest = f.Changed
 		}
 	}
+	slices.SortFunc(deployed, time.Time.Compare)
 	for _, f := range t.Files {
 		inside := strings.TrimPrefix(f.Path, t.Dir+"/")
+		next, _ := slices.BinarySearchFunc(deployed, f.Changed, time.Time.Compare)
+		nearest := deployed[max(next-1, 0):min(next+1, len(deployed))]
 		cameWith := func(program time.Time) bool { return f.Changed.Sub(program).Abs() < deployTime }
 		switch {
 		case f.IsForeign, isScratchFile(inside):
@@ -102,7 +109,7 @@ func (t Tree) state(since time.Time) (found []File) {
 		case t.Claim == Declared, IsDatabase(f.Path):
 			found = append(found, f)
 		case f.isProgram(), t.isSetUp(inside):
-		case !since.IsZero() && f.Changed.After(since) && !slices.ContainsFunc(deployed, cameWith):
+		case !since.IsZero() && f.Changed.After(since) && !slices.ContainsFunc(nearest, cameWith):
 			found = append(found, f)
 		case textFile.MatchString(inside):
 		case t.Claim == Owned && f.Changed.Sub(newest) > deployTime:
@@ -122,7 +129,7 @@ func (t Tree) isSetUp(inside string) bool {
 
 // placeIn returns the whole tree, unless that is a home, or has a program or named data too.
 func (s Sight) placeIn(t Tree, file string) string {
-	isMixed := t.HasProgram || slices.ContainsFunc(t.Files, File.isProgram) || isHome(t.Dir)
+	isMixed := t.HasProgram || isHome(t.Dir)
 	if t.Claim == Declared || serviceDir.FindString(t.Dir) == t.Dir {
 		isMixed = false
 	}
@@ -180,7 +187,7 @@ func (s Sight) hasNamed(dir string) bool {
 
 // Outermost sorts paths, and leaves out those that lie inside another.
 func Outermost(paths []string) (outer []string) {
-	for _, each := range slices.Sorted(slices.Values(paths)) {
+	for _, each := range slices.Compact(slices.Sorted(slices.Values(paths))) {
 		if !slices.ContainsFunc(outer, func(dir string) bool { return appdata.Contains(dir, each) }) {
 			outer = append(outer, each)
 		}

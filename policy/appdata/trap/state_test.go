@@ -1,6 +1,7 @@
 package trap
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -149,6 +150,23 @@ func TestMnesiaIsBoundToTheNodeInItsSchema(t *testing.T) {
 		f := Judge(App{Host: "a", Settings: Lines(c.settings), Mnesia: map[string][]byte{"/srv/store": []byte(c.schema)}})
 		if strings.Contains(f.Remark(), "store@a,") != c.isBound || slices.Contains(f.Stranded, "/srv/store") != c.isBound {
 			t.Errorf("%q with %q: got %q", c.schema, c.settings, f)
+		}
+	}
+}
+
+// BenchmarkStateOfALargeTree has uploads, and a deployment of as many programs.
+func BenchmarkStateOfALargeTree(b *testing.B) {
+	since := time.Unix(1e9, 0)
+	tree := Tree{Dir: "/srv/shop"}
+	for i := range 50_000 {
+		tree.Files = append(tree.Files, File{Path: fmt.Sprintf("/srv/shop/uploads/%02x/%d.pdf", i%256, i), Mode: 0o600, Changed: since.Add(time.Hour)})
+	}
+	for i := range 50_000 {
+		tree.Files = append(tree.Files, File{Path: fmt.Sprint("/srv/shop/src/", i, ".php"), Mode: 0o600, Changed: since.Add(time.Second)})
+	}
+	for b.Loop() {
+		if state := (Sight{Trees: []Tree{tree}, Since: since}).State(); !slices.Equal(state, []string{"/srv/shop/uploads"}) {
+			b.Fatal(state)
 		}
 	}
 }

@@ -24,6 +24,9 @@ import (
 
 const storageEvery = 2 * standbyEvery
 
+// farLookEvery is how often a routine look may read all of a large tree. A start, a move and a reload always may.
+const farLookEvery = 5 * time.Minute
+
 // projectsIn returns the Compose projects that this node may run.
 func (r *Reloader) projectsIn(c *config.Config) []config.App {
 	return slices.DeleteFunc(slices.Clone(c.Apps), func(a config.App) bool { return a.Compose == "" || !c.TakesUnit(r.Roster.Self, a.Unit) })
@@ -76,11 +79,18 @@ func (r *Reloader) gapsOf(app workload.Definition) (workload.Gaps, error) {
 // watchStorage keeps the remarks about the apps' data current, until ctx ends.
 func (r *Reloader) watchStorage(ctx context.Context) {
 	looks := slowLooks{}
+	var lastFar time.Time
 	for pause := time.Nanosecond; bus.SleepToBeat(ctx, pause); pause = storageEvery {
 		used := r.Agent.Config()
+		onlyGlances := time.Since(lastFar) < farLookEvery
+		if !onlyGlances {
+			lastFar = time.Now()
+		}
 		for _, app := range r.withStorageIn(used) {
 			looks.hangs(app.Name, func() {
-				r.remarkStorage(used, r.Runners.routine(used, app))
+				routine := r.Runners.routine(used, app)
+				routine.OnlyGlances = onlyGlances
+				r.remarkStorage(used, routine)
 				r.lookForEscape(used, app)
 			})
 		}

@@ -135,8 +135,10 @@ func (s *stateSearch) find(ctx context.Context) []string {
 			s.doubted = append(s.doubted, target)
 		}
 	}
-	if len(s.doubted) > 0 && ctx.Err() == nil {
-		seen, kept = s.look(ctx)
+	if len(s.doubted) > 0 && !s.OnlyGlances && ctx.Err() == nil {
+		var seenFar []string
+		seenFar, kept = s.look(ctx)
+		seen = append(seen, seenFar...) // the second look may run out of time
 	}
 	for _, dir := range seen {
 		kept = append(kept, strings.Replace(dir, "/var/lib/private/", "/var/lib/", 1)) // the key names the link of DynamicUser=

@@ -27,6 +27,9 @@ func TestOnlyAWholeLookForgetsState(t *testing.T) {
 	if err := os.MkdirAll(top+"/deep"+strings.Repeat("/d", 100), 0o700); err != nil {
 		t.Fatal(err)
 	}
+	if err := os.MkdirAll(top+"/large"+strings.Repeat("/d", 20), 0o700); err != nil {
+		t.Fatal(err)
+	}
 	tooLate, cancel := context.WithCancel(t.Context())
 	cancel()
 
@@ -41,7 +44,10 @@ func TestOnlyAWholeLookForgetsState(t *testing.T) {
 		{"too deep", "/deep", t.Context(), true},
 		{"out of time", "/empty", tooLate, true},
 		{"unreadable", "/unreadable", t.Context(), true},
+		{"large", "/large", t.Context(), false},
+		{"large, in a glance", "/large", t.Context(), true},
 	} {
+		app.OnlyGlances = strings.HasSuffix(c.name, "in a glance")
 		found := app.newStateSearch(Traces{Found: []string{top + c.dir}}, systemdunit.Outline{}).find(c.ctx)
 		if slices.Contains(found, top+c.dir) != c.isKept {
 			t.Errorf("%s: the state is %v", c.name, found)

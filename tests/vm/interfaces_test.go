@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// The nodes a and b talk over network 0. Each of the networks 1 to 8 has another kind of interface, an app, and the client c.
+// The three voters talk over network 0. Each of the networks 1 to 8 has another kind of interface, an app, and the client c.
 // The interfaces 9 and 10 have no neighbours. The clock of the guest counts instructions, so the times don't depend on the host.
 const interfacesScript = `set -e
 for module in ` + modules + `; do insmod /modules/$module.ko; done
@@ -48,12 +48,13 @@ for m in a b c; do
 	END
 done
 {
-	printf '%s\n' 'lease: 10s' 'servers: [n@b]' 'hosts: {a: 10.0.0.1, b: 10.0.0.2}' distributed:
+	printf '%s\n' 'lease: 10s' 'servers: [n@a, n@b, n@c]' 'hosts: {a: 10.0.0.1, b: 10.0.0.2, c: 10.0.0.3}' distributed:
 	for n in $kinds 9 10; do echo "- {app: vip$n, nodes: [n@a, n@b]}"; done
 	echo apps:
 	for n in $kinds 9 10; do echo "  vip$n: {floating_ip: 10.$n.0.9}"; done
 } > c.yaml
 regent cookie init
+on c regent node --sname n@c --config c.yaml --log-level warn &
 for m in b a; do
 	on $m regent node --sname n@$m --config c.yaml --log-level warn $(printf ' --start vip%s' $kinds 9 10) &
 done

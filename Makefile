@@ -239,7 +239,7 @@ conformance: ## the same scenarios on simulated nodes, real nodes and Erlang (if
 # fuzzer sometimes reports a failure ("context deadline exceeded").
 FUZZTIME ?= 100000x
 fuzz: ## runs every fuzz target for FUZZTIME
-	@grep -rHo --include='*_test.go' '^func Fuzz[A-Za-z0-9]*' . | sort | sed 's|/[^/]*_test.go:func | |' | \
+	@grep -rHo --exclude-dir=bin --include='*_test.go' '^func Fuzz[A-Za-z0-9]*' . | sort | sed 's|/[^/]*_test.go:func | |' | \
 	while read -r dir target; do \
 		echo "$$dir $$target"; \
 		go test "$$dir" -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 5x || exit 1; \

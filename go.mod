@@ -79,3 +79,6 @@ require (
 	golang.org/x/tools v0.51.0 // indirect
 	google.golang.org/protobuf v1.36.12 // indirect
 )
+
+// The test machines in bin have the Go files of Debian's packages.
+ignore ./bin

@@ -78,7 +78,8 @@ func (m *host) beginWithOtherCookie() *rig.Process {
 func TestBarrierErrorNamesCookieMismatch(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
-	m.Configure("three.yaml", "sync: {mandatory: [node1@lxw, node2@lxw, node3@lxw], timeout: 5s}\n"+threeOnes, three...)
+	// The barrier must outlast a slow boot of the second node. Alone with the stranger, that one would take its own cookie for wrong.
+	m.Configure("three.yaml", "sync: {mandatory: [node1@lxw, node2@lxw, node3@lxw], timeout: 15s}\n"+threeOnes, three...)
 	other := m.beginWithOtherCookie()
 	nodes := m.beginThree(three[:2]...)
 	for _, p := range nodes {

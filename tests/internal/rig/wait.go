@@ -16,7 +16,7 @@ func Slow(t testing.TB) {
 // slowNotice matches the lines that regent prints only if something takes more than two seconds. A store that
 // does not answer counts as slow only if its answer comes in the end.
 var slowNotice = regexp.MustCompile(`(?m)^(regent: waiting for |hint: press Ctrl-C |regent: .*(waiting for JetStream|runs here now)|` +
-	`regent: .*can't use the records: no answer from JetStream.*\nregent: .*NATS answers again).*\n?`)
+	`regent: .*can't use the records: (no answer from JetStream|the voters are not ready yet).*\nregent: .*NATS answers again).*\n?`)
 
 // WithoutSlowNotices removes the lines that a command adds to its output on a slow machine.
 func WithoutSlowNotices(output string) string { return slowNotice.ReplaceAllString(output, "") }

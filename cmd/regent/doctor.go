@@ -300,7 +300,7 @@ func (f *doctorFlags) checkCluster(ctx context.Context, self node.Name) (r clust
 		return r
 	}
 	if doc, err := c.AwaitStatus(ctx); err == nil {
-		f.checkNodes(ctx, c, doc, &r)
+		f.checkNodes(ctx, c, doctor.AfterElection(ctx, doc, c.AwaitStatus), &r)
 	} else {
 		store, _ := f.checkStore(ctx, c, nil)
 		r.checks = append(r.checks, doctor.Check{Name: "nodes", Result: doctor.Warning, Detail: "no node answers", Hint: "NATS runs. Now start the nodes: systemctl start regent"})

@@ -130,6 +130,11 @@ func Except(all, some []node.Name) []node.Name {
 // IsLost reports whether too few voters are up. A mere election is no loss.
 func (q Quorum) IsLost() bool { return !q.OK && len(q.Voters) > 0 && len(q.Up) < q.Needed() }
 
+// MayComeSoon reports whether nothing explains a missing quorum. That is so in an election, and for a node that has just booted.
+func (q Quorum) MayComeSoon() bool {
+	return !q.OK && !q.IsLost() && len(q.LostDisks) == 0 && q.Stall == nil
+}
+
 // IsWeakened reports whether voters are down while there is still a quorum.
 func (q Quorum) IsWeakened() bool {
 	return q.OK && len(q.Down()) > 0 && len(q.Up) >= q.Needed() // a node that has just booted has not heard all voters yet

@@ -9,11 +9,27 @@ import (
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/policy/checkup"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/policy/trouble"
 )
 
 // Call sends one request to a node. See service.Client.Call.
 type Call func(ctx context.Context, n node.Name, r service.Request, reply any) error
+
+// electionMax is how long a quorum may be missing without a cause before that is a finding.
+const electionMax = 3 * time.Second
+
+// AfterElection asks for the status again while its quorum may come soon. People run the doctor right after they have started a node.
+func AfterElection(ctx context.Context, doc *status.Document, ask func(context.Context) (*status.Document, error)) *status.Document {
+	ctx, cancel := context.WithTimeout(ctx, electionMax)
+	defer cancel()
+	for doc.Quorum.MayComeSoon() && async.Sleep(ctx, 100*time.Millisecond) {
+		if later, err := ask(ctx); err == nil {
+			doc = later
+		}
+	}
+	return doc
+}
 
 // Answer is what a node has found on its machine, or why it has not answered.
 type Answer struct {

@@ -198,6 +198,9 @@ func (r *rollout) crash(v *voter) {
 		})
 	})
 	v.boot()
+	if strings.Contains(v.Must("version"), "regent 0.6.0") { // its doctor does not wait until a new node has read the store
+		wait.For(r.t, v.name+" sees the quorum", func() bool { return v.sees().Quorum.OK })
+	}
 	v.does("regent doctor", "")
 	r.settled()
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
-	"github.com/regent/regent/policy/trouble/fault"
 )
 
 // Is the quorum lost, or does only the node that has answered lack the store? That node may have just started, or use a bad server.
@@ -27,7 +26,7 @@ func (c *Command) BestStatus(ctx context.Context) (_ *status.Document, lacking n
 		return nil, "", err
 	}
 	first := doc.Node
-	if !hasStore(doc) {
+	if !doc.HasStore() {
 		doc = cmp.Or(c.secondOpinion(ctx, doc), doc)
 	}
 	if first != doc.Node {
@@ -118,11 +117,6 @@ func (c Client) servers() []string {
 
 const opinionsMax = 5 // nodes that are asked through one server
 
-// hasStore reports whether the node that made a status reaches the store, and so can speak for the cluster.
-func hasStore(doc *status.Document) bool {
-	return doc.Quorum.OK && doc.WaitFault != fault.NoStore
-}
-
 // askOthers asks a few nodes at once, and returns the first status of a node that has the store. It returns nil as
 // soon as all have answered otherwise, or after AskMax. first is the answer so far, and may be nil.
 func askOthers(ctx context.Context, c service.Client, first *status.Document) *status.Document {
@@ -134,7 +128,7 @@ func askOthers(ctx context.Context, c service.Client, first *status.Document) *s
 	for _, n := range nodes {
 		asking.Go(func() {
 			doc, err := c.Status(ctx, n)
-			if err == nil && hasStore(doc) {
+			if err == nil && doc.HasStore() {
 				found <- doc
 				cancel()
 			}

@@ -39,7 +39,7 @@ func (c Client) Status(ctx context.Context, preferred node.Name) (*status.Docume
 	if doc == nil {
 		return nil, cmp.Or(err, ErrNoAnswer)
 	}
-	if c.Own == nil && !hasStore(doc) {
+	if c.Own == nil && !doc.HasStore() {
 		doc = cmp.Or(c.secondOpinion(ctx, doc), doc)
 	}
 	doc.Zone = time.Local

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/trouble/fault"
 	"github.com/regent/regent/policy/voters/replica"
 )
 
@@ -130,9 +131,12 @@ func Except(all, some []node.Name) []node.Name {
 // IsLost reports whether too few voters are up. A mere election is no loss.
 func (q Quorum) IsLost() bool { return !q.OK && len(q.Voters) > 0 && len(q.Up) < q.Needed() }
 
-// MayComeSoon reports whether nothing explains a missing quorum. That is so in an election, and for a node that has just booted.
-func (q Quorum) MayComeSoon() bool {
-	return !q.OK && !q.IsLost() && len(q.LostDisks) == 0 && q.Stall == nil
+// HasStore reports whether the node that made a status reaches the store, and so can speak for the cluster.
+func (d *Document) HasStore() bool { return d.Quorum.OK && d.WaitFault != fault.NoStore }
+
+// MayGetStoreSoon reports whether nothing explains that the node lacks the store. That is so in an election, and right after its boot.
+func (d *Document) MayGetStoreSoon() bool {
+	return !d.HasStore() && !d.Quorum.IsLost() && len(d.Quorum.LostDisks) == 0 && d.Quorum.Stall == nil
 }
 
 // IsWeakened reports whether voters are down while there is still a quorum.

@@ -198,9 +198,10 @@ func (r *rollout) crash(v *voter) {
 		})
 	})
 	v.boot()
-	if strings.Contains(v.Must("version"), "regent 0.6.0") { // its doctor does not wait until a new node has read the store
-		wait.For(r.t, v.name+" sees the quorum", func() bool { return v.sees().Quorum.OK })
-	}
+	wait.For(r.t, v.name+" has read the store", func() bool { // the doctor of 0.6.0 does not wait for that, and later ones only for seconds
+		doc := v.sees()
+		return string(doc.Node) == v.name && doc.HasStore() && len(doc.Waiting) == 0
+	})
 	v.does("regent doctor", "")
 	r.settled()
 }

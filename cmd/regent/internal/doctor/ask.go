@@ -16,14 +16,14 @@ import (
 // Call sends one request to a node. See service.Client.Call.
 type Call func(ctx context.Context, n node.Name, r service.Request, reply any) error
 
-// electionMax is how long a quorum may be missing without a cause before that is a finding.
+// electionMax is how long a node may lack the store without a cause before that is a finding.
 const electionMax = 3 * time.Second
 
-// AfterElection asks for the status again while its quorum may come soon. People run the doctor right after they have started a node.
+// AfterElection asks for the status again while its node may get the store soon. People run the doctor right after they have started a node.
 func AfterElection(ctx context.Context, doc *status.Document, ask func(context.Context) (*status.Document, error)) *status.Document {
 	ctx, cancel := context.WithTimeout(ctx, electionMax)
 	defer cancel()
-	for doc.Quorum.MayComeSoon() && async.Sleep(ctx, 100*time.Millisecond) {
+	for doc.MayGetStoreSoon() && async.Sleep(ctx, 100*time.Millisecond) {
 		if later, err := ask(ctx); err == nil {
 			doc = later
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble/fault"
 	"github.com/regent/regent/tests/kit/bubble"
 )
 
@@ -35,4 +36,14 @@ func TestOnlyAQuorumThatStaysAwayIsAFinding(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestTheDoctorWaitsUntilANewNodeHasReadTheStore(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		booting := &status.Document{Quorum: status.Quorum{OK: true}, WaitFault: fault.NoStore}
+		ready := &status.Document{Quorum: status.Quorum{OK: true}}
+		if AfterElection(t.Context(), booting, func(context.Context) (*status.Document, error) { return ready, nil }) != ready {
+			t.Error("the doctor judges a node that has no records yet")
+		}
+	})
 }

@@ -169,8 +169,11 @@ func lives(p samehost.Process) bool {
 func (f *family) end(trail io.Reader) {
 	closed := async.Go(func() { _, _ = io.Copy(io.Discard, trail) })
 	f.marked.forgetStrangers()
-	f.isReplaced = f.hasTrail(f.program)
-	f.note(nil)
+	var children []int
+	if f.isReplaced = f.hasTrail(f.program); f.isReplaced {
+		children = procinfo.Children(f.program) // the new program has only just begun, so they are of the old one
+	}
+	f.note(children)
 	f.pids().signal(unix.SIGKILL) // first, because a search of many processes takes time
 	for {
 		isExplained := async.ReceiveWithin(context.Background(), closed, 10*time.Millisecond) || f.followTrail()

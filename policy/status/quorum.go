@@ -134,9 +134,10 @@ func (q Quorum) IsLost() bool { return !q.OK && len(q.Voters) > 0 && len(q.Up) <
 // HasStore reports whether the node that made a status reaches the store, and so can speak for the cluster.
 func (d *Document) HasStore() bool { return d.Quorum.OK && d.WaitFault != fault.NoStore }
 
-// MayGetStoreSoon reports whether nothing explains that the node lacks the store. That is so in an election, and right after its boot.
+// MayGetStoreSoon reports whether the node may lack the store only for an election, or because it has just booted.
+// Voters that seem down prove nothing: a new node has not heard them yet.
 func (d *Document) MayGetStoreSoon() bool {
-	return !d.HasStore() && !d.Quorum.IsLost() && len(d.Quorum.LostDisks) == 0 && d.Quorum.Stall == nil
+	return !d.HasStore() && len(d.Quorum.LostDisks) == 0 && d.Quorum.Stall == nil
 }
 
 // IsWeakened reports whether voters are down while there is still a quorum.

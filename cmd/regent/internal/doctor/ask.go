@@ -16,7 +16,7 @@ import (
 // Call sends one request to a node. See service.Client.Call.
 type Call func(ctx context.Context, n node.Name, r service.Request, reply any) error
 
-// electionMax is how long a node may lack the store without a cause before that is a finding.
+// electionMax is how long a node may lack the store before that is a finding.
 const electionMax = 3 * time.Second
 
 // AfterElection asks for the status again while its node may get the store soon. People run the doctor right after they have started a node.

@@ -19,10 +19,11 @@ func TestOnlyAQuorumThatStaysAwayIsAFinding(t *testing.T) {
 		wantOK    bool
 		wantAfter time.Duration
 	}{
-		"a quorum":             {status.Quorum{OK: true, Voters: all, Up: all}, time.Hour, true, 0},
-		"a node that is new":   {status.Quorum{Voters: all, Up: all}, time.Second, true, time.Second},
-		"no leader for long":   {status.Quorum{Voters: all, Up: all}, time.Hour, false, electionMax},
-		"voters that are down": {status.Quorum{Voters: all, Up: all[:1]}, time.Second, false, 0},
+		"a quorum":                             {status.Quorum{OK: true, Voters: all, Up: all}, time.Hour, true, 0},
+		"a node that is new":                   {status.Quorum{Voters: all, Up: all}, time.Second, true, time.Second},
+		"no leader for long":                   {status.Quorum{Voters: all, Up: all}, time.Hour, false, electionMax},
+		"voters that a new node has not heard": {status.Quorum{Voters: all, Up: all[:1]}, time.Second, true, time.Second},
+		"lost disks":                           {status.Quorum{Voters: all, Up: all, LostDisks: all[1:]}, time.Second, false, 0},
 	} {
 		bubble.Test(t, func(t *testing.T) {
 			begin := time.Now()

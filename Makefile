@@ -154,7 +154,7 @@ scripted-night: ## an operator's bad night, with the words that the operator see
 upgrade: ## the data of each release, and upgrades of running clusters
 	$(call GATE,$(RELEASES)) -p 2 -parallel 4
 
-upgrade-last: ## the same for the last release only
+upgrade-last: ## the same, only for the releases that can run beside this version
 	TEST_LAST_RELEASE=1 $(call GATE,./tests/upgrade) -parallel 4
 
 # Each of these tests takes a minute. Run nothing else on the machine in that time.

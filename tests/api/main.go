@@ -1,4 +1,4 @@
-// Command api uses each name that the user docs of 0.6.0 show, with the type that it had there. Nobody runs it: it
+// Command api uses each name that the user docs of 0.7.0 show, with the type that it had there. Nobody runs it: it
 // stops compiling if such a name goes or changes.
 //
 // After a release, let it use the names of that release's docs. Otherwise change a line only together with an upgrade
@@ -39,6 +39,10 @@ func root(c *regent.Cluster, s regent.Start) {
 	is[func(context.Context) (*nats.Conn, error)](c.NATS)
 	is[uint64](s.Epoch)
 	is[time.Time](s.Due)
+	is[manager.App](s.App)
+	is[manager.NodeName](s.Node, s.From)
+	is[manager.StartType](s.StartType)
+	is[*manager.NATS](s.NATS)
 }
 
 func tests(c *managertest.Cluster) {

@@ -44,7 +44,7 @@ func status(s manager.ClusterStatus, app manager.AppStatus, node manager.NodeSta
 	)
 	{
 		v := app.Candidates[0]
-		use(v.Node, v.Standing, v.Weight, v.Error, v.Retry, v.Differs, v.Fault, v.LastRan, v.NeverRan, v.Rehearsal)
+		use(v.Node, v.Standing, v.Weight, v.Error, v.Retry, v.Differs, v.Fault, v.LastRan, v.NeverRan, v.FailedAt, v.Rehearsal)
 	}
 	{
 		v := app.Candidates[0].Rehearsal

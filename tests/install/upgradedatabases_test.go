@@ -12,7 +12,7 @@ import (
 	"github.com/regent/regent/tests/kit/wait"
 )
 
-// TestUpgradeUnderDatabases upgrades a cluster whose databases commit all the time. They move from the last release
+// TestUpgradeUnderDatabases upgrades a cluster whose databases commit all the time. They move from the oldest of rig.Mates
 // to the new version, and back.
 func TestUpgradeUnderDatabases(t *testing.T) {
 	rig.Slow(t)
@@ -20,7 +20,7 @@ func TestUpgradeUnderDatabases(t *testing.T) {
 		t.Skip("SKIPPED: needs root and the packages: make installation")
 	}
 	t.Parallel()
-	deb := releasedDeb(t, rig.Source(t, rig.Releases[len(rig.Releases)-1].Commit))
+	deb := releasedDeb(t, rig.Source(t, rig.Mates[0].Commit))
 	c := bootCluster(t, "")
 	c.ownDisks(t, "2G")
 	for _, m := range c.all {

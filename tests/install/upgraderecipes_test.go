@@ -13,14 +13,14 @@ import (
 	"github.com/regent/regent/tests/internal/rig"
 )
 
-// TestUpgradeUnderRecipes follows a recipe of the last release, and then upgrades by the changelog, while a client writes.
+// TestUpgradeUnderRecipes follows a recipe of the oldest of rig.Mates, and then upgrades by the changelog, while a client writes.
 func TestUpgradeUnderRecipes(t *testing.T) {
 	rig.Slow(t)
 	if !*enabled {
 		t.Skip("SKIPPED: needs root and the packages: make installation")
 	}
 	t.Parallel()
-	source := rig.Source(t, rig.Releases[len(rig.Releases)-1].Commit)
+	source := rig.Source(t, rig.Mates[0].Commit)
 	deb := releasedDeb(t, source)
 	page, err := os.ReadFile(filepath.Join(source, "docs/recipes.md"))
 	rig.Check(t, err)

@@ -76,7 +76,7 @@ func TestCopiesOutlastAnUpgrade(t *testing.T) {
 }
 
 // Each version is the holder once, and the standby once.
-func TestCopiesBesideTheLastRelease(t *testing.T) {
+func TestCopiesBesideTheOldestMate(t *testing.T) {
 	needsRsync(t)
 	s := newMixedDataSite(t, false, "copy_every: 1h, copy_except: ['*.tmp'], ")
 	s.awaitCopy(second)

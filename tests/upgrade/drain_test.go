@@ -13,10 +13,10 @@ import (
 )
 
 // A drain is the first step of an upgrade. So the commands and the nodes of both versions must take it, for a node of either one.
-func TestDrainBesideTheLastRelease(t *testing.T) {
+func TestDrainBesideTheOldestMate(t *testing.T) {
 	t.Parallel()
 	const spare, older, newer = "node1@lxw", "node2@lxw", "node3@lxw"
-	old, url := rig.Release(t, lastRelease.Commit), rig.StartServer(t, rig.JetStream).URL("")
+	old, url := rig.Release(t, oldestMate.Commit), rig.StartServer(t, rig.JetStream).URL("")
 	s := newSite(t, old, 0, 3)
 	s.flags = []string{"--server", url}
 	s.boot()

@@ -16,9 +16,9 @@ import (
 )
 
 // Scripts read this output.
-func TestEventsPrintAsInTheLastRelease(t *testing.T) {
+func TestEventsPrintAsInTheOldestMate(t *testing.T) {
 	t.Parallel()
-	old, h := rig.Release(t, lastRelease.Commit), rig.NewHost(t)
+	old, h := rig.Release(t, oldestMate.Commit), rig.NewHost(t)
 	voter := h.Configure("c.yaml", "servers: [node1@lxw]\ndistributed: [{app: own, nodes: [node1@lxw]}]\napps: {own: {command: [lone]}}\n", "node1@lxw")["node1@lxw"]
 	h.Begin("node", "--sname", "node1@lxw", "--config", "c.yaml", "--data", "data", "--new-cluster")
 	h.Ready(map[string]string{"node1@lxw": voter})

@@ -4,6 +4,7 @@ package upgrade
 
 import (
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -36,7 +37,7 @@ func TestResultsOfJobsOutlastAnUpgrade(t *testing.T) {
 	})
 }
 
-// The file stays. Only the nodes of the last release are upgraded one after the other.
+// The file stays. Only the nodes of rig.Mates are upgraded one after the other.
 func TestJobFollowsItsAppAfterAnUpgrade(t *testing.T) {
 	forEachReleaseSince(t, "0.3.0", func(t *testing.T, r rig.Released) {
 		const standby, best = "node1@lxw", "node2@lxw"
@@ -58,7 +59,7 @@ func TestJobFollowsItsAppAfterAnUpgrade(t *testing.T) {
 		s.awaitRun(best, 0)
 		triggerOn(best)
 		upgraded := s.names
-		if r == lastRelease {
+		if slices.Contains(rig.Mates, r) {
 			upgraded = []string{best}
 		}
 		s.halt(upgraded...)

@@ -13,11 +13,11 @@ import (
 )
 
 // The program of docs/embed.md is deployed on one peer after the other. The new peers have a shorter lease, and a child.
-func TestProgramBesideTheLastRelease(t *testing.T) {
+func TestProgramBesideTheOldestMate(t *testing.T) {
 	t.Parallel()
 	const billing = "./tests/examples/billing"
 	h := rig.NewHost(t)
-	older, newer := rig.BuildIn(t, rig.Source(t, lastRelease.Commit), billing), rig.Build(t, billing)
+	older, newer := rig.BuildIn(t, rig.Source(t, oldestMate.Commit), billing), rig.Build(t, billing)
 	peers := []string{port.Peer(t), port.Peer(t), port.Peer(t)}
 	var programs [3]*rig.Process
 	boot := func(i int, program string) {

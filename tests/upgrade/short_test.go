@@ -11,10 +11,10 @@ import (
 )
 
 // Two new voters have a short lease, which the file of the third one lacks. The long lease must hold until that one has it too.
-func TestShortLeaseBesideTheLastRelease(t *testing.T) {
+func TestShortLeaseBesideTheOldestMate(t *testing.T) {
 	t.Parallel()
 	const older, owner = "node2@lxw", "node3@lxw"
-	s := newSite(t, rig.Release(t, lastRelease.Commit), 3, 0)
+	s := newSite(t, rig.Release(t, oldestMate.Commit), 3, 0)
 	awaitStatus := func(want string, times int, flags ...string) {
 		wait.Seeing(t, "the status has "+want, func() (string, bool) {
 			r := s.Run(append([]string{"status"}, flags...)...)

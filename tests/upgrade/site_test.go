@@ -28,8 +28,8 @@ import (
 // first is the release that can't run beside a later one.
 var first = rig.Releases[0]
 
-// lastRelease is the only one whose nodes can run beside the present ones.
-var lastRelease = rig.Releases[len(rig.Releases)-1]
+// oldestMate differs most from the present nodes, of those that can run beside them.
+var oldestMate = rig.Mates[0]
 
 // forEachRelease runs a test for each released version.
 func forEachRelease(t *testing.T, test func(*testing.T, rig.Released)) {

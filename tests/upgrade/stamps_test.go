@@ -41,7 +41,7 @@ func newDataSite(t *testing.T, r rig.Released, isShared bool, keys string) dataS
 // newMixedDataSite leaves web on the best node. Only the second node has the present program.
 func newMixedDataSite(t *testing.T, isShared bool, keys string) dataSite {
 	t.Parallel()
-	s := newDataSite(t, lastRelease, isShared, keys)
+	s := newDataSite(t, oldestMate, isShared, keys)
 	s.upgrade()
 	s.start(second)
 	return s
@@ -139,7 +139,7 @@ func TestAnUpgradeLeavesAnAppWithItsData(t *testing.T) {
 	s.wantNoRunOn(second)
 }
 
-func TestAPlannedMoveWorksBesideTheLastRelease(t *testing.T) {
+func TestAPlannedMoveWorksBesideTheOldestMate(t *testing.T) {
 	s := newMixedDataSite(t, false, "")
 	for _, move := range [][2]string{{best, second}, {second, best}} {
 		from, to, before := move[0], move[1], s.epoch()
@@ -153,7 +153,7 @@ func TestAPlannedMoveWorksBesideTheLastRelease(t *testing.T) {
 	}
 }
 
-func TestSharedDataMovesBesideTheLastRelease(t *testing.T) {
+func TestSharedDataMovesBesideTheOldestMate(t *testing.T) {
 	s := newMixedDataSite(t, true, "")
 	s.awaitStanding(second, status.StandingPriority)
 	s.do("drain", best)

@@ -13,8 +13,9 @@ import (
 // These tests upgrade and downgrade running clusters, following docs/maintenance.md.
 
 func TestRolloutFromRelease(t *testing.T) {
-	t.Parallel()
-	newRollout(t, rig.Release(t, lastRelease.Commit), rig.Regent(t)).play()
+	forEachReleaseSince(t, oldestMate.Name, func(t *testing.T, r rig.Released) {
+		newRollout(t, rig.Release(t, r.Commit), rig.Regent(t)).play()
+	})
 }
 
 func TestRolloutToNewerVersion(t *testing.T) {

@@ -23,10 +23,10 @@ import (
 	"github.com/regent/regent/tests/kit/wait"
 )
 
-// The owner can't write to the store, and lives on pulses. Then a node of the last release boots, which can write.
-func TestLastReleaseWaitsForPulses(t *testing.T) {
+// The owner can't write to the store, and lives on pulses. Then a node of the oldest mate boots, which can write.
+func TestTheOldestMateWaitsForPulses(t *testing.T) {
 	t.Parallel()
-	old := rig.Release(t, lastRelease.Commit) // the build can take longer than pulses keep an app
+	old := rig.Release(t, oldestMate.Commit) // the build can take longer than pulses keep an app
 	const lease, owner, allowed, denied = 6 * time.Second, "node3@lxw", `deny: "none"`, `deny: "$KV.>"`
 	server := rig.StartServer(t, rig.JetStream+`authorization { users: [
 		{user: owner, password: x, permissions: {publish: {`+allowed+`}}}, {user: other, password: x}

@@ -174,10 +174,10 @@ func Source(t testing.TB, commit string, paths ...string) string {
 	return dir
 }
 
-// Release returns the path of the program of an earlier commit. If $TEST_LAST_RELEASE is set, it skips the test for older ones.
+// Release returns the path of the program of an earlier commit. If $TEST_LAST_RELEASE is set, it skips the test for all but Mates.
 func Release(t testing.TB, commit string) string {
 	t.Helper()
-	if os.Getenv("TEST_LAST_RELEASE") != "" && commit != Releases[len(Releases)-1].Commit {
+	if os.Getenv("TEST_LAST_RELEASE") != "" && !slices.ContainsFunc(Mates, func(r Released) bool { return r.Commit == commit }) {
 		t.Skip("SKIPPED: an older release: make upgrade")
 	}
 	program := Path(filepath.Join("bin/test", commit, "regent"))

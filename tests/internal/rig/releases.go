@@ -13,4 +13,8 @@ var Releases = []Released{
 	{"0.4.0", "8b30b1c2b46d27c29d3159598a17303942c0eb90"},
 	{"0.5.0", "499d3b08d3eee7de71bb939ea841134c7ed932e4"},
 	{"0.6.0", "f25add9de8befdba52d93b97a49b972c7ee2d649"},
+	{"0.7.0", "fc32e604b39be4d414b99b630347bf699a67db19"},
 }
+
+// Mates are the releases whose nodes can run beside the present ones, the oldest first.
+var Mates = Releases[6:]

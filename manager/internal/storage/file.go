@@ -127,9 +127,8 @@ func (o *opened) readStamp() (none appdata.Stamp, _ error) {
 		return none, err
 	}
 	defer func() { _ = f.Close() }()
-	_ = f.SetReadDeadline(time.Now())
 	var s appdata.File
-	text, err := io.ReadAll(io.LimitReader(f, sizeMax))
+	text, err := readIfRegular(f, sizeMax)
 	if err != nil || json.Unmarshal(text, &s) != nil || !s.Valid() {
 		return none, err
 	}
@@ -138,6 +137,16 @@ func (o *opened) readStamp() (none appdata.Stamp, _ error) {
 		o.Copied = o.copyBegan(f)
 	}
 	return s.Stamp, nil
+}
+
+// readIfRegular reads up to size bytes. It reads nothing from a pipe or a device, where a read could wait for ever.
+// A deadline can't replace this look: Go applies it to each file that can be polled, and so to all files on FUSE.
+func readIfRegular(f *os.File, size int64) ([]byte, error) {
+	info, err := f.Stat()
+	if err != nil || !info.Mode().IsRegular() {
+		return nil, err
+	}
+	return io.ReadAll(io.LimitReader(f, size))
 }
 
 // write replaces the stamp, and returns when it is safely on the disk. It never opens an existing file, so a link

@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"hash/crc32"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -112,8 +111,7 @@ func ReadBeginning(path string, size int64) []byte {
 		return nil
 	}
 	defer func() { _ = f.Close() }()
-	_ = f.SetReadDeadline(time.Now()) // only a pipe has one
-	content, err := io.ReadAll(io.LimitReader(f, size))
+	content, err := readIfRegular(f, size)
 	if err != nil {
 		return nil
 	}

@@ -224,7 +224,7 @@ func (m *facts) haltsAfter(a *app, e runEnd) bool {
 		return false
 	case e.couldNotStart():
 		inLoop := a.claim.progress == startCompleted && a.Spec.OnCrashLoop == policy.CrashStop
-		return head.firstAttempt && head.boot == bootNone || inLoop
+		return head.getsOneTry() || inLoop
 	}
 	return true
 }

@@ -131,11 +131,11 @@ func (m *Machine) passedOn(a *app) bool {
 
 // endStops reports whether the end of an app stops it in the whole cluster. It does if
 //   - the app ended by itself and does not make its node exit,
-//   - its very first start failed, or
+//   - its very first start failed under Erlang's rules, or
 //   - all restarts failed and on_crash_loop is stop.
 //
 // In these cases the next node tries instead:
-//   - A failover fails to start, or a node was told at boot to run the app.
+//   - Any other start fails.
 //   - The app crashes again and again, and on_crash_loop is next_node.
 //   - The app makes its node exit: that is a failover.
 func (m *facts) endStops(a *app, end runEnd) bool {
@@ -144,9 +144,16 @@ func (m *facts) endStops(a *app, end runEnd) bool {
 		return false
 	case end.couldNotStart():
 		inLoop := a.claim.progress == startCompleted && cmp.Or(end.of, a).Spec.OnCrashLoop == policy.CrashStop
-		return !a.endsNode(end) && (a.firstAttempt && a.boot == bootNone || inLoop)
+		return !a.endsNode(end) && (a.getsOneTry() || inLoop)
 	}
 	return !a.endsNode(end)
+}
+
+// getsOneTry reports whether a failure of the start under way stops the app. OTP gives up after a failed first start,
+// and leaves the rest to the caller. A start that a node was told at boot has no caller. regent's rules never give up,
+// because the cause is often a service that is slow for a moment.
+func (a *app) getsOneTry() bool {
+	return a.Spec.Rules != policy.RegentRules && a.firstAttempt && a.boot == bootNone
 }
 
 // endedWindow is in milliseconds. If an app makes two nodes exit within that time, it stays stopped.

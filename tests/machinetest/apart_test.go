@@ -17,10 +17,9 @@ import (
 	"github.com/regent/regent/policy/trouble/fault"
 )
 
-// bootEstate runs a group in which git needs db. The proxy needs nothing, and takes longest to start.
-func bootEstate(t *testing.T, changes ...func(git *machine.AppConfig)) *groupCluster {
+// estateApps is a group in which git needs db. The proxy needs nothing.
+func estateApps() (apps []machine.AppConfig) {
 	group := []policy.App{"db", "git", "proxy"}
-	var apps []machine.AppConfig
 	for _, name := range group {
 		a := startedAtBoot(distributedApp(specOf(name, "n1", "n2", "n3")))
 		a.Spec.Together, a.Spec.OnCrashLoop, a.Needs.Group = group, policy.CrashNextNode, group
@@ -28,6 +27,12 @@ func bootEstate(t *testing.T, changes ...func(git *machine.AppConfig)) *groupClu
 		apps = append(apps, a)
 	}
 	apps[1].Needs.Members = []policy.App{"db"}
+	return apps
+}
+
+// bootEstate runs that group. The proxy takes longest to start.
+func bootEstate(t *testing.T, changes ...func(git *machine.AppConfig)) *groupCluster {
+	apps := estateApps()
 	for _, change := range changes {
 		change(&apps[1])
 	}

@@ -171,3 +171,46 @@ func TestLateStartDoesNotWaitAfterAnEarlyExit(t *testing.T) {
 	c.run(15 * time.Second)
 	c.runsOn(t, "n2")
 }
+
+// regentsRules boots three nodes without a start.
+func regentsRules(t *testing.T) *cluster {
+	return threeNodesWith(t, func(s *policy.Spec) { s.Rules = policy.RegentRules }, often)
+}
+
+// B-7
+func TestUnderRegentsRulesTheNextNodeTriesAfterAFirstStart(t *testing.T) {
+	c := regentsRules(t)
+	c.node("n1").failStart = 1
+	c.order("n3", everywhere(machine.VerbStart, "myapp"), "ok")
+	c.runsOn(t, "n2")
+}
+
+func TestUnderRegentsRulesAFirstStartThatFailsEverywhereIsTriedAgain(t *testing.T) {
+	c := regentsRules(t)
+	for _, n := range c.nodes {
+		n.failStart = 1
+	}
+	c.order("n3", everywhere(machine.VerbStart, "myapp"), "boom")
+	c.run(time.Minute)
+	c.runsOn(t, "n1")
+}
+
+func TestUnderRegentsRulesAMembersFirstStartIsTriedAgain(t *testing.T) {
+	g := clusterWith(t, estateApps()...)
+	for i := range g.apps {
+		g.apps[i].Start, g.apps[i].Spec.Rules = false, policy.RegentRules
+	}
+	g.bootAll()
+	for _, n := range g.nodes {
+		n.failing = []policy.App{"git"}
+	}
+	g.node("n2").call(everywhere(machine.VerbStart, "db"))
+	g.run(time.Minute)
+	for _, n := range g.nodes {
+		n.failing = nil
+	}
+	g.run(3 * time.Minute)
+	if len(g.hosts("git")) != 1 {
+		g.failWithTrace("git stays down after its cause has gone")
+	}
+}

@@ -745,6 +745,9 @@ var packageTeeth = []tooth{
 	{name: "starts: the wait for an unheard voter never ends", pkg: "tests/machinetest", by: "TestFirstStartWaitsOnlyOneLease", edits: []edit{
 		{inMachine + "placement.go", " && !m.passed(m.bucket.since.Add(m.cfg.Lease.TTL))", ""},
 	}},
+	{name: "starts: regent's rules give up after a first start", pkg: "tests/machinetest", by: "TestUnderRegentsRulesTheNextNodeTriesAfterAFirstStart", edits: []edit{
+		{inMachine + "owner.go", "a.Spec.Rules != policy.RegentRules && ", ""},
+	}},
 	{name: "starts: a failed first start shows as stopped", pkg: "tests/machinetest", by: "TestFailedFirstStartShowsAsFailedUntilAReset", edits: []edit{
 		{inMachine + "showdetails.go", "m.startUndoneOn(a, s.LastExit.Node)", "false"},
 	}},

@@ -412,7 +412,7 @@ func candidateAdvice(c status.Candidate) string {
 }
 
 func candidateWords(c status.Candidate) string {
-	if c.Fault == fault.DataUnchecked || c.Standing == status.StandingFailed && c.Fault == fault.Untried {
+	if c.Fault == fault.DataUnchecked || c.Fault == fault.Untried {
 		return c.Error
 	}
 	if c.Standing == status.StandingIncomplete && c.Error != "" {

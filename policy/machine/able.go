@@ -95,6 +95,8 @@ func (m *facts) obstacle(a *app) (status.Standing, string) {
 		return status.StandingDisk, ""
 	case a.Spec != nil && a.claim == nil && m.cannotReadStore():
 		return status.StandingNoRecords, ""
+	case m.stillBoots(a): // comes before the data, which may be on a mount that the boot brings
+		return status.StandingUnchecked, a.fitness.Awaited()
 	case noData == status.StandingNoData:
 		return noData, whyNoData
 	case m.whyIneligible(a) != "":

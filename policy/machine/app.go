@@ -15,7 +15,7 @@ import (
 // app is everything that this node knows about one app. Each part is declared in the file that
 // works with it.
 type app struct {
-	AppConfig // its Broken, Rechecked and CleanupError are only the first values of fitness
+	AppConfig // its Broken, Rechecked, Awaited and CleanupError are only the first values of fitness
 
 	announceFails bool // see noteAnnounce
 
@@ -98,6 +98,7 @@ func (m *Machine) addApp(ac AppConfig) *app {
 	a := &app{AppConfig: ac}
 	a.setSpec(ac.Spec)
 	a.fitness.FoundAtBoot(ac.Broken, ac.Rechecked)
+	a.fitness.Await(ac.Awaited)
 	a.fitness.InheritCleanup(ac.CleanupError, ac.CleanupFault)
 	a.key, a.restartType, a.permitted = policy.AppKey(ac.App), ac.Type, m.disk.Permitted(ac.App, !ac.Denied)
 	sorted.Put(&m.apps, a, func(a *app) policy.App { return a.App })

@@ -32,6 +32,9 @@ func (m *facts) ownFault(a *app, why status.Standing) fault.Fault {
 	case status.StandingFailed:
 		return a.fitness.Fault()
 	case status.StandingUnchecked:
+		if m.stillBoots(a) {
+			return fault.Untried
+		}
 		if noData, _ := m.lacksData(a); noData == why && m.whyIneligible(a) == "" {
 			return fault.DataUnchecked
 		}

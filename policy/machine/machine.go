@@ -106,6 +106,7 @@ type AppConfig struct {
 	Start     bool         // started as soon as the node is up
 	Broken    string       // why the command could not have started when the node last checked it; empty: no reason is known
 	Rechecked bool         // ProgramsChecked tells when the cause in Broken is gone
+	Awaited   string       // as in FirstLook, which follows unless this is empty
 
 	What *standby.What // only for display; may be nil
 

@@ -748,6 +748,9 @@ var packageTeeth = []tooth{
 	{name: "starts: regent's rules give up after a first start", pkg: "tests/machinetest", by: "TestUnderRegentsRulesTheNextNodeTriesAfterAFirstStart", edits: []edit{
 		{inMachine + "owner.go", "a.Spec.Rules != policy.RegentRules && ", ""},
 	}},
+	{name: "starts: a machine that still boots takes the app back", pkg: "tests/machinetest", by: "TestABootingMachineTakesTheAppBackOnlyWhenItCanRunIt", edits: []edit{
+		{inMachine + "able.go", "case m.stillBoots(a):", "case false:"},
+	}},
 	{name: "starts: a failed first start shows as stopped", pkg: "tests/machinetest", by: "TestFailedFirstStartShowsAsFailedUntilAReset", edits: []edit{
 		{inMachine + "showdetails.go", "m.startUndoneOn(a, s.LastExit.Node)", "false"},
 	}},

@@ -28,6 +28,19 @@ const (
 	Job     Kind = "job"     // by itself
 )
 
+// JobType says what systemd is doing to a unit, or is about to do. It is empty if the unit has no job.
+type JobType string
+
+// The types that matter. When the unit has stopped, a restart turns into a start.
+const (
+	StartJob   JobType = "start"
+	StopJob    JobType = "stop"
+	RestartJob JobType = "restart" // also after try-restart
+)
+
+// Starts reports whether the job ends with a start.
+func (j JobType) Starts() bool { return j == StartJob || j == RestartJob }
+
 // State is what systemd knows about a service.
 type State struct {
 	ID, Load, Active, Kind, Result, SuccessCodes, Cgroup string

@@ -12,7 +12,7 @@ const Other Fault = "other"
 
 // Why a node can't run an app.
 const (
-	Untried       Fault = "untried"        // a start would fail
+	Untried       Fault = "untried"        // a start would fail, or would have to wait for the boot
 	CrashLoop     Fault = "crash_loop"     // the node has given the app up after too many crashes
 	WrongData     Fault = "wrong_data"     // the current data is elsewhere
 	Unwritable    Fault = "unwritable"     // a directory takes no stamp

@@ -115,6 +115,7 @@ type Runners struct {
 	cleanupErrors map[policy.App]error // cleanups that failed before this node process started
 
 	suspects     suspects
+	openLooks    map[policy.App]*firstLook // those that markBroken has left to finishFirstLooks
 	sums         workload.FileSums
 	fingerprints sync.Map // policy.App → the standby.Fingerprints that the state machine has
 	unkeyed      sync.Map // policy.App → the same, of a project and without the key

@@ -136,23 +136,6 @@ func (a *Runners) routine(c *config.Config, app config.App) workload.Definition 
 	return d
 }
 
-// markBroken sets the field Broken of each app that could not start now.
-func (a *Runners) markBroken(apps []machine.AppConfig) {
-	c, turns := a.defs.Config, make(chan struct{}, 16) // an address or a unit takes many milliseconds
-	done := async.Go(func() {
-		async.Each(c.Apps, func(_ int, app config.App) {
-			turns <- struct{}{}
-			_ = a.examine(c, app.Name, false)
-			<-turns
-		})
-	})
-	async.ReceiveWithin(context.Background(), done, time.Second) // a program may be on a mount that hangs
-	broken := a.suspects.broken(c)
-	for i := range apps {
-		apps[i].Broken, apps[i].Rechecked = broken[apps[i].App]
-	}
-}
-
 // Unfit reports whether an app whose instance has just failed has a problem. WatchProblems then tells when it is gone.
 func (r *Reloader) Unfit(name policy.App) bool { return r.Problem(name) != nil }
 
@@ -163,6 +146,7 @@ func (r *Reloader) Problem(name policy.App) error {
 
 // WatchProblems tells the state machine which apps could not start here, until ctx ends.
 func (r *Reloader) WatchProblems(ctx context.Context, clock agent.Clock) {
+	r.finishFirstLooks(ctx)
 	go r.watchForeignMounts(ctx)
 	go r.watchStorage(ctx)
 	go r.watchFileSystems(ctx)

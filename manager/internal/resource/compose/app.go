@@ -21,6 +21,9 @@ import (
 
 const suffix = ".compose"
 
+// DaemonUnit is the service that runs Docker's daemon.
+const DaemonUnit = "docker.service"
+
 // IsName reports whether a name has the form APP.compose. The slice and the files of a project are named after it.
 func IsName(name string) bool { return strings.HasSuffix(name, suffix) }
 

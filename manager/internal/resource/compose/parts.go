@@ -97,6 +97,18 @@ func SourceOf(f standby.Fingerprint, projectFile string) (file string, isSetting
 // ofHost matches the files that each machine has in its own version.
 var ofHost = regexp.MustCompile(`^/etc/(hosts|hostname|resolv\.conf|passwd|group|os-release)$`)
 
+// MountedPaths returns the paths that the containers get from the machine, or nothing if the project can't be read now.
+func (p App) MountedPaths() []string {
+	ctx, cancel := context.WithTimeout(context.Background(), systemd.WorkMax)
+	defer cancel()
+	d, err := p.spec.Connect(ctx)
+	if err != nil {
+		return nil
+	}
+	m, _ := p.spec.load(ctx, d) // Check reports the error
+	return slices.Sorted(maps.Keys(m.mountedFiles()))
+}
+
 // mountedFiles returns the paths that the containers get from the machine, and whether any may write there.
 func (m Model) mountedFiles() map[string]bool {
 	writable := map[string]bool{}

@@ -2,7 +2,7 @@
 //
 //   - failure.go: the app has failed here. Only that file sets and clears this mark.
 //   - expiry.go: it has failed here earlier, and has run well elsewhere since.
-//   - problem.go: the node has found that a start would fail.
+//   - problem.go: the node has found that a start would fail, or has not found out yet.
 //   - eligibility.go: the check "eligible" does not pass.
 //   - reach.go: clients could not reach the app's addresses here.
 //   - cleanup.go: the cleanup of the last instance has failed.
@@ -14,6 +14,7 @@ type State struct {
 	expiry      expiry
 	recalled    bool // see FirstRecall
 	problem     problem
+	awaited     string // see Await
 	eligibility eligibility
 	reach       reach
 	cleanup     cleanup

@@ -7,6 +7,12 @@ type problem struct {
 	rechecked bool   // the node will tell when it is gone
 }
 
+// Await notes what the node's first look at the app waits for. An empty text means that the look has ended.
+func (s *State) Await(what string) { s.awaited = what }
+
+// Awaited returns the text of Await.
+func (s *State) Awaited() string { return s.awaited }
+
 // FoundAtBoot notes a problem, unless why is empty. rechecked says whether the node will tell when it is gone.
 func (s *State) FoundAtBoot(why string, rechecked bool) {
 	s.problem = problem{pending: why, rechecked: rechecked}
@@ -21,8 +27,9 @@ func (s *State) Found(why string) bool {
 	return true
 }
 
-// HasProblem reports whether a problem waits to become a failure.
-func (s *State) HasProblem() bool { return s.problem.pending != "" }
+// HasProblem reports whether a problem waits to become a failure. None does before the first look has ended,
+// because a machine that still boots lacks things that will come by themselves.
+func (s *State) HasProblem() bool { return s.problem.pending != "" && s.awaited == "" }
 
 // TakeProblem turns the waiting problem into a Failure, for Fail.
 func (s *State) TakeProblem() Failure {

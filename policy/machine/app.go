@@ -171,6 +171,7 @@ func (m *Machine) decideApp(a *app) {
 	m.decideRecheck(a)
 	m.decideSetback(a)
 	m.supervise(a)
+	m.releaseRestart(a)
 	m.watchOwner(a)
 	m.doubtSecondInstances(a)
 	m.endLostSession(a)

@@ -44,6 +44,7 @@ type run struct {
 
 	extendedTo time.Duration // see Extended
 	job        jobRun
+	presence   presence
 }
 
 // runState says what this node has last ordered for an instance. It only goes forward.

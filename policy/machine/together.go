@@ -197,7 +197,7 @@ func (m *facts) turnToStart(a *app) bool {
 
 // missingMember returns a member that the app needs, and that does not work, or nil.
 func (m *facts) missingMember(a *app) *app {
-	return firstWhere(m.reliesOn(a), func(b *app) bool { return a.needsMember(b) && !b.run.serves() })
+	return firstWhere(m.reliesOn(a), func(b *app) bool { return a.needsMember(b) && (!b.run.serves() || a.awaitsRestartOf(b)) })
 }
 
 // prepareRestart prepares a group for the restart of a member. First those that need it stop in reverse
@@ -224,6 +224,9 @@ func (a *app) whyMissing(to *app) string {
 	}
 	if to.schedule().IsSet() && a.run != nil && a.run.restart != "" {
 		return fmt.Sprintf("%s restarts (%s)", a.App, a.run.restart)
+	}
+	if a.run != nil && a.run.presence.isAway {
+		return a.restartsThroughSystemd()
 	}
 	return fmt.Sprintf("%s has ended", a.App)
 }

@@ -23,13 +23,26 @@ func (m *machine) startApps(t *testing.T, apps ...string) {
 func TestUpgradeOfAUnit(t *testing.T) {
 	t.Parallel()
 	const replace, check = "cp /bin/sleep /opt/new; mv /opt/new /opt/db\n", "sudo regent status --check"
+	// With a slow stop, a wrong order shows in the notes.
+	const noted = sleeper + "ExecStartPre=/bin/sh -c 'echo +%N >>/order'\nExecStop=/bin/sh -c 'sleep 0.5; echo -%N >>/order'"
 	m := alone(t, `db: {unit: db.service, ready: {exec: ["true"]}, health: {exec: [test, -e, /run/db/up], interval: 100ms, retries: 1, timeout: 30s}}
 		web: {unit: web.service}
-		plain: {command: [/opt/db, infinity]}`,
+		plain: {command: [/opt/db, infinity]}
+		store: {unit: store.service}
+		shop: {unit: shop.service, with: [store]}`,
+		"store.service\n"+noted, "shop.service\n[Unit]\nAfter=store.service\n"+noted,
 		"db.service\n[Service]\nRuntimeDirectory=db\nExecStartPre=/bin/touch /run/db/up\nExecStart=/opt/db infinity\nExecStop=/bin/sh -c 'rm /run/db/up; sleep 0.5; false'",
 		"web.service\n[Unit]\nRequires=db.service\nAfter=db.service\n"+sleeper)
 	m.asRoot(t, replace)
-	m.startApps(t, "db", "web", "plain")
+	m.startApps(t, "db", "web", "plain", "shop")
+
+	t.Log("a restart reaches the member that needs the unit, in the order of the group")
+	for _, restart := range []string{"restart store", "try-restart store", "restart store shop"} {
+		m.asRoot(t, ": >/order; systemctl "+restart+"; systemctl is-active store")
+		m.awaits(t, `echo "<$(paste -s -d ' ' /order)>"`, "<-shop -store +store +shop>")
+		m.awaits(t, "sudo regent apps | grep ^store", " "+strings.TrimSpace(m.asRoot(t, "systemctl show store --value -p MainPID")))
+		m.awaits(t, check, "all is well")
+	}
 
 	t.Log("neither the stop, nor its failure, nor the health check restarts the old program")
 	m.asRoot(t, "systemctl restart db; systemctl stop db")

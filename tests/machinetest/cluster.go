@@ -103,6 +103,8 @@ type testNode struct {
 	freezeBar      policy.FreezeBar
 	unanswered     bool // all its writes are applied, but not answered in time
 
+	allowedRestarts int // see machine.AllowRestart
+
 	slowStarts, slowStops map[policy.App]time.Duration // per-app delays, added to slowStart and slowStop
 
 	steering map[policy.App]appdata.Steering // the last one of this boot
@@ -317,6 +319,8 @@ func (n *testNode) perform(a machine.Action) {
 			n.sawApp(SeenStop, r.start)
 		}
 		n.stopRun(a.Run, n.slowStop+n.slowStops[n.runs[a.Run].start.App], true)
+	case machine.AllowRestart:
+		n.allowedRestarts++
 	case machine.SteerJob:
 		n.runs[a.Run].steered = a
 	case machine.SteerData:

@@ -1,6 +1,10 @@
 package service
 
-import "time"
+import (
+	"time"
+
+	"github.com/regent/regent/policy"
+)
 
 // Sight is one look at a unit that has lost its main process or its stop marker. The facts are read in this order,
 // so the state may be older than the others.
@@ -10,6 +14,19 @@ type Sight struct {
 	Runs       bool // see RunsIn
 	Marked     bool // the stop marker runs, so nobody has stopped the unit through systemd
 	Installing bool // a package manager has its lock
+}
+
+// Outage returns what somebody is doing to the unit through systemd. It is policy.NoOutage while that is unknown, and after a crash.
+func (s Sight) Outage() policy.Outage {
+	switch {
+	case s.Silent, s.Marked:
+		return policy.NoOutage
+	case s.Job == RestartJob:
+		return policy.Restarting
+	case s.Job == StopJob, s.AtRest():
+		return policy.Stopped
+	}
+	return policy.NoOutage
 }
 
 // ReturnStep is what a stand-in does while it waits for the return of its unit.
@@ -72,4 +89,31 @@ func (a *Absence) Next(now time.Time, s Sight) ReturnStep {
 // waitIsOver decides when regent starts a stopped unit. A package that has stopped a disabled unit does not start it.
 func waitIsOver(stoppedFor time.Duration, byPackage, installing bool) bool {
 	return stoppedFor >= UpgradeWait || (byPackage || stoppedFor >= StartWait) && !installing
+}
+
+// settleTime is longer than systemd needs to begin a start that waits for nothing.
+const settleTime = 300 * time.Millisecond
+
+// Yield is the wait of a stand-in that must end while somebody else restarts its unit, as after one systemctl restart of
+// several members. Its own stop would cancel that job. The closed gate ends the job without an error instead.
+type Yield struct {
+	active string    // the unit's state at the last look
+	since  time.Time // when it has reached that state
+}
+
+// GoesOn reports whether the stand-in keeps waiting.
+func (y *Yield) GoesOn(now time.Time, st State) bool {
+	if st.Active != y.active {
+		y.active, y.since = st.Active, now
+	}
+	switch waited := now.Sub(y.since); {
+	case !st.Job.Starts():
+		return false
+	case st.Active == "deactivating": // a stop has its own limit
+		return true
+	case st.Active == "inactive": // the start may wait for a member that waits for this stand-in
+		return waited < settleTime
+	default: // the stop waits for another unit, or the start was past the gate
+		return waited < OrderMax
+	}
 }

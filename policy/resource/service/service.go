@@ -14,6 +14,7 @@ const (
 	UpgradeWait = 10 * time.Minute // the same, while packages are being installed
 	ReturnMax   = 2 * UpgradeWait  // for the stop, the wait and the start together
 	OrderMax    = 5 * time.Second  // in a shutdown, for the units that systemd stops first
+	HoldMax     = 2 * time.Minute  // in a restart through systemd, for the members that need it. systemd gives each of their stops 90 s
 	WorkersMax  = 10 * time.Second // for the processes that its stop has left
 )
 
@@ -54,9 +55,10 @@ type State struct {
 	Commands                                             [][]string // of ExecStart
 	PreCommands                                          [][]string // of ExecStartPre
 
-	ChecksConditions        bool   // ExecCondition runs
-	Invocation              string // each start has another
-	ActiveFrom, ActiveUntil uint64 // microseconds since the boot
+	Job                     JobType // may be empty although Busy is true, because it costs another question
+	ChecksConditions        bool    // ExecCondition runs
+	Invocation              string  // each start has another
+	ActiveFrom, ActiveUntil uint64  // microseconds since the boot
 	Requires, Before        []string
 
 	Remains, RefusesStop bool
@@ -116,6 +118,13 @@ func (st State) HasMovedOn(old State) bool {
 func (st State) MayBeStopped(waited, limit time.Duration) bool {
 	atGate := st.Gated && st.Busy && (st.ChecksConditions || st.Active == "inactive")
 	return !atGate || waited > limit
+}
+
+// WaitsAtGate reports whether somebody's start of a stopped daemon waits for another unit. The gate will skip that start,
+// so it may stay. A stop would cancel it, and systemctl would fail.
+func (st State) WaitsAtGate() bool {
+	isPlain := st.Kind != "oneshot" && len(st.Sockets) == 0 // these have more to stop than their processes
+	return st.Gated && st.Busy && st.Active == "inactive" && isPlain
 }
 
 // WasKilled reports whether SIGKILL has ended a stop.

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/regent/regent/policy"
 )
 
 func TestWaitIsOver(t *testing.T) {
@@ -226,6 +228,49 @@ func TestWhichStopReachesOnlyTheCgroup(t *testing.T) {
 	} {
 		if st.StopsOnlyItsCgroup() {
 			t.Errorf("%+v would be refused", st)
+		}
+	}
+}
+
+func TestWhatOthersDoThroughSystemd(t *testing.T) {
+	for _, c := range []struct {
+		name string
+		Sight
+		want policy.Outage
+	}{
+		{"a restart waits", Sight{State: State{Active: "active", Busy: true, Job: RestartJob}}, policy.Restarting},
+		{"a stop waits", Sight{State: State{Active: "active", Busy: true, Job: StopJob}}, policy.Stopped},
+		{"it has stopped", Sight{State: State{Active: "inactive"}}, policy.Stopped},
+		{"it starts", Sight{State: State{Active: "activating", Busy: true, Job: StartJob}}, policy.NoOutage},
+		{"it has crashed", Sight{State: State{Active: "failed"}, Marked: true}, policy.NoOutage},
+		{"systemd is silent", Sight{State: State{Active: "inactive"}, Silent: true}, policy.NoOutage},
+	} {
+		if got := c.Outage(); got != c.want {
+			t.Errorf("%s: got %v, want %v", c.name, got, c.want)
+		}
+	}
+}
+
+func TestHowLongAStandInYieldsToARestart(t *testing.T) {
+	for _, c := range []struct {
+		State
+		waited time.Duration
+		goesOn bool
+	}{
+		{State{Active: "active"}, 0, false},
+		{State{Active: "deactivating", Job: StopJob}, 0, false},
+		{State{Active: "deactivating", Job: RestartJob}, time.Hour, true},
+		{State{Active: "inactive", Job: StartJob}, 0, true},
+		{State{Active: "inactive", Job: StartJob}, settleTime, false},
+		{State{Active: "activating", Job: StartJob}, time.Second, true},
+		{State{Active: "activating", Job: StartJob}, OrderMax, false},
+		{State{Active: "active", Job: RestartJob}, OrderMax, false},
+	} {
+		var y Yield
+		var began time.Time
+		y.GoesOn(began, c.State)
+		if got := y.GoesOn(began.Add(c.waited), c.State); got != c.goesOn {
+			t.Errorf("%s with the job %q, after %v: got %v", c.Active, c.Job, c.waited, got)
 		}
 	}
 }

@@ -135,7 +135,7 @@ func (programBody) stopError(*os.ProcessState) error { return nil }
 // standIn is the struct of settings that makes an exec helper the stand-in of a unit or a project. The helper calls Run, which
 // never returns.
 type standIn interface {
-	Run(env []string, started func(mainPID int, failure string), ended func(why string))
+	Run(env []string, started func(mainPID int, failure string), changed func(policy.Presence), ended func(why string))
 }
 
 func init() {
@@ -189,7 +189,7 @@ func (b unitBody) examine(_ identity, hurry bool) (checkup.Fault, error) {
 func (b unitBody) call(s run.Start, login NATS, _ identity) (execCall, error) {
 	return execCall{
 		Env:     Command{App: config.App{Env: b.Env}}.environment(nil, s, login).list(),
-		StandIn: unit.StandIn{App: b.App, Kind: b.Kind},
+		StandIn: unit.StandIn{App: b.App, Kind: b.Kind, IsNeeded: b.IsNeeded},
 	}, systemd.CheckMachine()
 }
 
@@ -213,6 +213,20 @@ func (b unitBody) start(i *run.Instance, c *child, call execCall, detach func() 
 	go func() {
 		<-i.Done()
 		unit.UnsealIfAtRest(b.Unit)
+	}()
+	c.onPresence = func(p policy.Presence) {
+		p.PID = cmp.Or(p.PID, c.group.PGID)
+		i.ReportPresence(p)
+	}
+	go func() {
+		for {
+			select {
+			case <-i.RestartAllowed():
+				unit.AllowRestart(c.process)
+			case <-c.exited:
+				return
+			}
+		}
 	}()
 	stopping := func() string { return unit.Stopping(context.Background(), b.Unit) }
 	return b.startStandIn(i, c, call, stopping, func() string {

@@ -18,6 +18,7 @@ import (
 	"github.com/regent/regent/internal/host/logins"
 	"github.com/regent/regent/manager/internal/app/run"
 	"github.com/regent/regent/manager/local/samehost"
+	"github.com/regent/regent/policy"
 )
 
 // child is a process group and its first process, the leader. On Linux a dead leader stays a zombie
@@ -38,7 +39,8 @@ type child struct {
 	reap           func() *os.ProcessState // waits for the leader and removes its zombie, once
 
 	outTail, errTail tail
-	verdict          <-chan string // why a stand-in has ended; nil for a command
+	verdict          <-chan string         // why a stand-in has ended; nil for a command
+	onPresence       func(policy.Presence) // only for the stand-in of a unit
 
 	mu   sync.Mutex
 	gone bool // the group's number may belong to somebody else

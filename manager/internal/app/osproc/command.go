@@ -39,6 +39,8 @@ type Command struct {
 
 	// Kind is the kind of Unit for which the node has prepared. A oneshot unit needs a Cleanup with this Unit.
 	Kind service.Kind
+	// IsNeeded says that other members of its group need the Unit.
+	IsNeeded bool
 	// Routine lets Examine use answers of the last minute. It has no effect on a start.
 	Routine bool
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/regent/regent/internal/host/leaseclock"
 	"github.com/regent/regent/internal/host/procinfo"
 	"github.com/regent/regent/manager/local/samehost"
+	"github.com/regent/regent/policy"
 )
 
 // An exec helper is a second process of this program. It waits on a socket until the node has recorded
@@ -112,7 +113,10 @@ func becomeCommand(call execCall, parent int, socket io.Writer) {
 		started := func(pid int, failure string) {
 			_, _ = fmt.Fprintf(socket, "%c%d %s%c", stepStandIn, pid, failure, endOfAnswer)
 		}
-		call.StandIn.Run(call.Env, started, func(why string) {
+		changed := func(p policy.Presence) {
+			_, _ = fmt.Fprintf(socket, presenceFormat+"%c", p.Outage, p.PID, p.Restarts, endOfAnswer)
+		}
+		call.StandIn.Run(call.Env, started, changed, func(why string) {
 			fmt.Fprintln(os.Stderr, why) // for the app's log
 			_, _ = io.WriteString(socket, why)
 		})
@@ -212,18 +216,29 @@ func (c *child) execute(call execCall) error {
 	return nil
 }
 
-// endOfAnswer ends what a stand-in says about the start. Why the app has ended follows on the same socket, and
+// endOfAnswer ends what a stand-in says about the start, and each later policy.Presence. Why the app has ended follows on the same socket, and
 // not only in the output: a reason may quote those words, because they are regent's own.
 const endOfAnswer = '\x00'
 
+const presenceFormat = "%d %d %d"
+
 // awaitVerdict takes the socket from the child, which would close it before the last words are read.
-func (c *child) awaitVerdict(fromStandIn io.Reader) {
+func (c *child) awaitVerdict(fromStandIn *bufio.Reader) {
 	socket, verdict := c.socket, make(chan string, 1)
 	c.socket, c.verdict = nil, verdict
 	go func() {
 		defer closeAll(socket)
-		text, _ := io.ReadAll(fromStandIn) // after an error, keep what was read
-		verdict <- string(text)
+		for {
+			text, err := fromStandIn.ReadString(endOfAnswer)
+			if err != nil { // the end of the socket; keep what was read
+				verdict <- text
+				return
+			}
+			var p policy.Presence
+			if _, err := fmt.Sscanf(text, presenceFormat, &p.Outage, &p.PID, &p.Restarts); err == nil && c.onPresence != nil {
+				c.onPresence(p)
+			}
+		}
 	}()
 }
 

@@ -41,6 +41,11 @@ func (i *Instance) Watch(c policy.Checks, ready, health Probe) {
 		if !async.Receive(ctx, i.executed) {
 			return
 		}
+		if c.Ready.IsSet() {
+			atStart := c // a thaw changes c
+			confirming := async.Go(func() { i.confirmReturns(ctx, atStart, ready) })
+			defer func() { <-confirming }() // no probe may outlive EndChecks
+		}
 		if c.Ready.IsSet() && !i.awaitReady(ctx, c.Ready, ready) {
 			return
 		}

@@ -107,6 +107,7 @@ type Instance struct {
 
 	interruption   atomic.Pointer[interruption] // see AllowInterruptions
 	wasInterrupted atomic.Bool
+	presence       presence
 	recovery       atomic.Pointer[recoveryWatch] // see AllowRecovery
 	replaced       chan string
 
@@ -188,6 +189,7 @@ func Launch(stopTimeout time.Duration, runApp func(*Instance) (Result, error)) *
 	i.stopping, i.endStop = context.WithCancel(context.Background())
 	i.executed, i.conditions = make(chan struct{}), make(chan policy.Condition, 1)
 	i.endChecks, i.replaced = func() {}, make(chan string, 1)
+	i.presence = newPresence()
 	i.launched, i.extended = time.Now(), make(chan struct{}, 1)
 	i.ending, i.end = context.WithCancelCause(context.Background())
 	i.ending = pause.With(i.ending)

@@ -137,6 +137,7 @@ func (b none) runner(s *site) run.Runner {
 // process says how the app's command, unit or project starts and stops.
 func (d Definition) process() osproc.Command {
 	c := osproc.Command{App: d.App, Routine: d.Routine}
+	c.IsNeeded = d.Unit != "" && d.Config != nil && len(d.Config.NeededBy(d.Name)) > 0
 	if d.Schedule.IsSet() {
 		c.Kind = service.Job
 	} else if d.IsOneshot() {

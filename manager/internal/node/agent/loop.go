@@ -262,6 +262,10 @@ func (l *loop) perform(ctx context.Context, a machine.Action) {
 			i.Stop()
 			i.AllowCleanup()
 		}
+	case machine.AllowRestart:
+		if i := l.instances[a.Run]; i != nil {
+			i.AllowRestart()
+		}
 	case machine.KillApp:
 		if i := l.instances[a.Run]; i != nil && a.TooSlow {
 			i.KillSlowStart(errors.New(a.Cause))
@@ -503,6 +507,8 @@ func (l *loop) follow(id machine.InstanceID, i *run.Instance) {
 		case c := <-conditions:
 			l.Post(machine.Checked{Run: id, Condition: c})
 			conditions, pause = nil, time.After(conditionEvery)
+		case p := <-i.Presences():
+			l.Post(machine.PresenceChanged{Run: id, Presence: p})
 		case <-i.Extended():
 			l.Post(machine.Extended{Run: id, Limit: i.StartExtension()})
 		case <-pause:

@@ -6,6 +6,7 @@ import (
 	"context"
 
 	"github.com/regent/regent/manager/internal/resource/systemd"
+	"github.com/regent/regent/policy"
 )
 
 func (App) Check(bool) error { return systemd.CheckMachine() }
@@ -16,7 +17,7 @@ func (App) hasProcesses() bool { return false }
 
 func (App) Keep(context.Context, Keeper) {}
 
-func (StandIn) Run([]string, func(int, string), func(string)) {}
+func (StandIn) Run([]string, func(int, string), func(policy.Presence), func(string)) {}
 
 func Interruption(string) string { return "" }
 

@@ -22,6 +22,7 @@ import (
 	"github.com/regent/regent/internal/host/procinfo"
 	"github.com/regent/regent/manager/internal/resource/systemd"
 	"github.com/regent/regent/manager/local/samehost"
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/resource/project"
 	"github.com/regent/regent/policy/trouble"
 )
@@ -38,7 +39,7 @@ type instance struct {
 // Run makes this process the stand-in of the project, and never returns. It makes new containers behind the gate, starts
 // them with Input.Start, and calls started() with the reason why that has failed, if it has. It calls ended() after a later failure.
 // SIGTERM stops the containers.
-func (in StandIn) Run(env []string, started func(pid int, failure string), ended func(why string)) {
+func (in StandIn) Run(env []string, started func(pid int, failure string), _ func(policy.Presence), ended func(why string)) {
 	ctx := systemd.BecomeStandIn()
 	r := &instance{App: NewApp(in.Unit, in.Compose, in.VolumeDir, env)}
 	if err := r.create(ctx, Keeper{App: in.App, Log: slog.Default(), Remark: func(trouble.Trouble) {}}); err != nil {

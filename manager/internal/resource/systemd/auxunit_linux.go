@@ -2,6 +2,7 @@ package systemd
 
 import (
 	"strings"
+	"time"
 
 	"github.com/coreos/go-systemd/v22/dbus"
 	wire "github.com/godbus/dbus/v5"
@@ -37,10 +38,19 @@ func AuxProperties(own ...dbus.Property) []dbus.Property {
 // Before=regent.service would do the same. But that line would make the node's boot wait for the service's disks,
 // and would be a cycle for a service with After=multi-user.target.
 func ShutdownDelay(delayed, file string) []dbus.Property {
+	return delay(delayed, file, ^uint64(0))
+}
+
+// StopDelay is like ShutdownDelay, but gives up after the limit.
+func StopDelay(delayed, file string, limit time.Duration) []dbus.Property {
+	return delay(delayed, file, uint64(limit.Microseconds()))
+}
+
+func delay(delayed, file string, microseconds uint64) []dbus.Property {
 	wait := dbus.PropExecStart([]string{Flock, "--shared", file, "/bin/true"}, true)
 	wait.Name = "ExecStop"
 	return AuxProperties(dbus.PropDescription("regent's hold on "+delayed), dbus.PropAfter(delayed),
-		dbus.PropType("oneshot"), dbus.PropRemainAfterExit(true), wait, Set("TimeoutStopUSec", ^uint64(0)))
+		dbus.PropType("oneshot"), dbus.PropRemainAfterExit(true), wait, Set("TimeoutStopUSec", microseconds))
 }
 
 // DisksDelay makes a shutdown keep the network's file systems until the stand-in has ended.

@@ -11,6 +11,7 @@ import (
 	wire "github.com/godbus/dbus/v5"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/policy/resource/service"
 )
 
 const (
@@ -98,6 +99,7 @@ func (c Conn) UnitOf(pid int) (string, error) {
 type Glance struct {
 	Load, Active, Sub string
 	Job               uint32 // 0: no start or stop waits or runs
+	JobType           service.JobType
 }
 
 // Glance is much cheaper than Properties.
@@ -110,7 +112,7 @@ func (c Conn) Glance() (Glance, error) {
 		return Glance{}, errors.New("systemd does not accept the name " + c.Name)
 	}
 	u := units[0]
-	return Glance{u.LoadState, u.ActiveState, u.SubState, u.JobId}, nil
+	return Glance{u.LoadState, u.ActiveState, u.SubState, u.JobId, service.JobType(u.JobType)}, nil
 }
 
 // IsLoaded is false for a stopped unit that no other unit refers to. Any other question makes systemd read such a unit's files.

@@ -9,11 +9,13 @@ import (
 	"github.com/regent/regent/internal/host/procinfo"
 	"github.com/regent/regent/manager/internal/resource/systemd"
 	"github.com/regent/regent/manager/local/samehost"
+	"github.com/regent/regent/policy/resource/service"
 )
 
 const (
-	stopMarker systemd.AuxUnit = "wanted.slice" // systemd stops it with the service if somebody asks for that, but not after a crash
-	unitDelay  systemd.AuxUnit = "turn.service" // a shutdown stops the service only when the stand-in has closed the gate
+	stopMarker  systemd.AuxUnit = "wanted.slice" // systemd stops it with the service if somebody asks for that, but not after a crash
+	unitDelay   systemd.AuxUnit = "turn.service" // a shutdown stops the service only when the stand-in has closed the gate
+	restartHold systemd.AuxUnit = "hold.service" // see presence
 )
 
 var auxUnits = []systemd.AuxUnit{stopMarker, unitDelay, systemd.DisksDelay}
@@ -22,6 +24,8 @@ func propertiesOf(aux systemd.AuxUnit, name string) []dbus.Property {
 	switch aux {
 	case unitDelay:
 		return systemd.ShutdownDelay(name, systemd.Gate.Of(name))
+	case restartHold:
+		return append(systemd.StopDelay(name, holdFile.Of(name), service.HoldMax), systemd.Set("PartOf", []string{name}), systemd.Set("DefaultDependencies", false))
 	case systemd.DisksDelay:
 		return systemd.DisksDelayOf(name)
 	}
@@ -32,20 +36,28 @@ func propertiesOf(aux systemd.AuxUnit, name string) []dbus.Property {
 // startAux starts those of these auxiliary units that don't run, and waits for the stop marker.
 func (s conn) startAux(some ...systemd.AuxUnit) error {
 	for _, aux := range some {
-		name, mode := aux.Of(s.Name), systemd.Alone // a hanging mount must not delay the start
-		if aux == stopMarker {
-			mode = systemd.Replace
-		}
-		if err := s.Other(name).StartTransient(mode, propertiesOf(aux, s.Name)); err != nil {
-			if transient, _ := systemd.UnitProperty[bool](s.Other(name), "Transient"); !transient {
-				return fmt.Errorf("systemd refuses %s: %w", name, err)
-			} else if err = s.Other(name).Start(mode); err != nil {
-				return err
-			}
+		if err := s.startOne(aux); err != nil {
+			return err
 		}
 	}
 	_, err := s.Other(stopMarker.Of(s.Name)).Settle()
 	return err
+}
+
+// startOne does not wait for the start.
+func (s conn) startOne(aux systemd.AuxUnit) error {
+	name, mode := aux.Of(s.Name), systemd.Alone // a hanging mount must not delay the start
+	if aux == stopMarker {
+		mode = systemd.Replace
+	}
+	err := s.Other(name).StartTransient(mode, propertiesOf(aux, s.Name))
+	if err == nil {
+		return nil
+	}
+	if transient, _ := systemd.UnitProperty[bool](s.Other(name), "Transient"); !transient {
+		return fmt.Errorf("systemd refuses %s: %w", name, err)
+	}
+	return s.Other(name).Start(mode)
 }
 
 // restartAux follows a start by somebody else. The stop marker must not hide a stop that has come meanwhile.

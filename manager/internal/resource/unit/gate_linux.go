@@ -116,13 +116,13 @@ func Release(ctx context.Context, name string) error {
 		if err := withService(ctx, name, systemd.Forever, conn.stop); err != nil {
 			return err
 		}
-		for _, aux := range auxUnits {
+		for _, aux := range append([]systemd.AuxUnit{restartHold}, auxUnits...) {
 			_ = systemd.With(ctx, aux.Of(name), systemd.WorkMax, systemd.Conn.Dismiss) // one that stays does no harm
 		}
 	}
 	samehost.Unit(name).Unseal()
 	err = os.Remove(dropInOf(name))
-	for _, path := range []string{filepath.Dir(dropInOf(name)), systemd.Gate.Of(name), systemd.Variables.Of(name), systemd.InUse.Of(name), systemd.Condition.Of(name), bolt.Of(name), halfStarted.Of(name), earlierWork.Of(name), emptyStartOf(name)} {
+	for _, path := range []string{filepath.Dir(dropInOf(name)), systemd.Gate.Of(name), systemd.Variables.Of(name), systemd.InUse.Of(name), systemd.Condition.Of(name), bolt.Of(name), halfStarted.Of(name), earlierWork.Of(name), holdFile.Of(name), emptyStartOf(name)} {
 		_ = os.Remove(path) // a directory stays if it has other files
 	}
 	systemd.RemoveFilesDir()

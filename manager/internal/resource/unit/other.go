@@ -4,10 +4,12 @@ package unit
 
 import (
 	"context"
+	"os"
 	"time"
 
 	"github.com/regent/regent/manager/internal/resource/etc"
 	"github.com/regent/regent/manager/internal/resource/systemd"
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/appdata"
 	"github.com/regent/regent/policy/resource/service"
 )
@@ -16,7 +18,9 @@ func Check(string, service.Kind, time.Duration) error { return systemd.CheckMach
 
 func (Keeper) Keep(context.Context) {}
 
-func (StandIn) Run([]string, func(int, string), func(string)) {}
+func (StandIn) Run([]string, func(int, string), func(policy.Presence), func(string)) {}
+
+func AllowRestart(*os.Process) {}
 
 func MountWarning(context.Context, string, time.Duration) (string, error) {
 	return "", systemd.CheckMachine()

@@ -46,7 +46,7 @@ func UnsealIfAtRest(name string) {
 	}
 	_ = withService(context.Background(), name, systemd.AnswerMax, func(s conn) error { // a seal that stays is safe
 		g, err := s.Glance()
-		if err == nil && g.Job == 0 && (g.Active == "inactive" || g.Active == "failed") {
+		if err == nil && (g.Active == "inactive" || g.Active == "failed") { // a start that waits has yet to pass the gate
 			samehost.Unit(name).Unseal()
 			Unbolt(name)
 		}

@@ -98,6 +98,19 @@ func stateOf(ctx context.Context, name string) (st service.State, _ error) {
 	return st, err
 }
 
+// stateWithJob is stateOf, with the type of the job.
+func stateWithJob(ctx context.Context, name string) (st service.State, _ error) {
+	err := withService(ctx, name, systemd.WorkMax, func(s conn) (err error) {
+		if st, err = s.state(); err != nil || !st.Busy {
+			return err
+		}
+		g, err := s.Glance()
+		st.Job = g.JobType
+		return err
+	})
+	return st, err
+}
+
 // refusalOf returns why the unit can't be an app.
 func refusalOf(st service.State, name string, isJob bool) error {
 	switch {

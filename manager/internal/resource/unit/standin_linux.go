@@ -15,13 +15,15 @@ import (
 
 	"github.com/regent/regent/manager/internal/resource/systemd"
 	"github.com/regent/regent/manager/local/samehost"
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/resource/service"
 	"github.com/regent/regent/policy/trouble"
 )
 
 // Run makes this process the stand-in of the unit, and never returns. It calls started() with the unit's main process, or
-// with the reason why the start has failed. It calls ended() if the started unit ends badly, or by itself. SIGTERM stops the unit.
-func (in StandIn) Run(env []string, started func(pid int, failure string), ended func(why string)) {
+// with the reason why the start has failed. It calls changed() when others stop or start the unit through systemd. It calls ended()
+// if the started unit ends badly, or by itself. SIGTERM stops the unit.
+func (in StandIn) Run(env []string, started func(pid int, failure string), changed func(policy.Presence), ended func(why string)) {
 	ctx := systemd.BecomeStandIn()
 	in.Kind = cmp.Or(in.Kind, service.Daemon)
 	name, kind := in.Unit, in.Kind
@@ -39,15 +41,18 @@ func (in StandIn) Run(env []string, started func(pid int, failure string), ended
 	noteHalfStarted(name, kind == service.Oneshot)
 	st, err := start(ctx, name, kind)
 	hasStarted := err == nil
+	p := &presence{unit: name, isNeeded: in.IsNeeded, tell: changed}
 	if hasStarted {
 		noteHalfStarted(name, false)
 		marker := markerOf(name) // whoever learns of the start may restart the unit at once
+		p.begin(ctx, st)
 		started(st.MainPID, "")
 		time.AfterFunc(10*time.Second, settleDown)
-		err = watch(ctx, name, kind, &st, marker)
+		err = watch(ctx, name, kind, &st, marker, p)
 	}
 	_ = os.Remove(systemd.Condition.Of(name))
 	_ = unix.Flock(int(lock.Fd()), unix.LOCK_SH)
+	p.release() // behind the closed gate, so that a restart which has waited starts nothing
 	end := in.stop(ctx.Err() != nil, st, err)
 	end.Started = hasStarted
 	endJournal()

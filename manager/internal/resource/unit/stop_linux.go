@@ -23,12 +23,31 @@ import (
 // After SIGTERM the stand-in sets no limit of its own. With HasOwnStopTime the node waits too, so only the unit's TimeoutStopSec counts.
 // Otherwise the node kills this process after stop.timeout.
 func (in StandIn) stop(signalled bool, last service.State, err error) service.Outcome {
-	if signalled {
+	switch {
+	case signalled && in.yieldToRestart():
+		err = endWorkers(context.Background(), last)
+	case signalled:
 		err = stopInOwnTime(context.Background(), in.Unit, last)
-	} else {
+	default:
 		_ = withService(context.Background(), in.Unit, in.Stop.Timeout, conn.stop) // the seal ends the rest, but not what has left the slice
 	}
 	return service.Outcome{Kind: in.Kind, Signalled: signalled, Status: last.Status, BySignal: last.BySignal, Err: err}
+}
+
+// yieldToRestart lets somebody else's restart stop the unit: see service.Yield. It reports whether that job still waits at the gate.
+func (in StandIn) yieldToRestart() (waitsAtGate bool) {
+	if in.Kind != service.Daemon || markerOf(in.Unit) != nil { // the usual stop must not depend on one more answer of systemd
+		return false
+	}
+	for yield := (service.Yield{}); ; time.Sleep(systemd.Tick / 2) {
+		st, err := stateWithJob(context.Background(), in.Unit)
+		if err != nil {
+			return false
+		}
+		if !yield.GoesOn(time.Now(), st) {
+			return st.Job.Starts() && st.WaitsAtGate()
+		}
+	}
 }
 
 // stop stops the unit and its sockets, and makes systemd forget their failures. The gate must be closed.
@@ -44,7 +63,11 @@ func (s conn) stopAndSee() (service.State, error) { return s.stopFrom(s.state())
 // systemctl would fail, perhaps in the script of a package.
 func (s conn) stopAfterSkip(limit time.Duration) error {
 	begin := time.Now()
-	_, err := s.stopFrom(s.await(func(st service.State) bool { return st.MayBeStopped(time.Since(begin), limit) }))
+	st, err := s.await(func(st service.State) bool { return st.MayBeStopped(time.Since(begin), limit) })
+	if err == nil && st.WaitsAtGate() {
+		return nil
+	}
+	_, err = s.stopFrom(st, err)
 	return err
 }
 

@@ -25,7 +25,8 @@ type Keeper struct {
 type StandIn struct {
 	config.App
 
-	Kind service.Kind
+	Kind     service.Kind
+	IsNeeded bool // other members of its group need it, so a restart through systemd waits for them
 }
 
 // Outline says which service a unit runs, and where that may keep its state.

@@ -19,7 +19,7 @@ import (
 // watch returns nil when ctx ends, and an error when the unit crashes. A stop or a restart through systemd is no crash. systemd
 // gets a question only if the main process or the stop marker is gone, so the unit survives a hang of systemd.
 // seen is the marker of the start.
-func watch(ctx context.Context, name string, kind service.Kind, st *service.State, seen os.FileInfo) error {
+func watch(ctx context.Context, name string, kind service.Kind, st *service.State, seen os.FileInfo, p *presence) error {
 	if kind == service.Job {
 		return awaitJob(ctx, name, st, seen)
 	}
@@ -29,23 +29,28 @@ func watch(ctx context.Context, name string, kind service.Kind, st *service.Stat
 			stirs.Await(ctx)
 			continue
 		}
-		if err := awaitReturn(ctx, name, kind, st); err != nil && ctx.Err() == nil {
+		err := awaitReturn(ctx, name, kind, st, p)
+		if ctx.Err() != nil {
+			return nil
+		} else if err != nil {
 			return err
 		}
 		seen = markerOf(name)
+		p.returned(ctx, *st)
 		async.Sleep(ctx, systemd.Tick)
 	}
 	return nil
 }
 
 // awaitReturn returns nil as soon as the unit runs again. If whoever has stopped the unit does not start it, awaitReturn does.
-func awaitReturn(ctx context.Context, name string, kind service.Kind, st *service.State) error {
+func awaitReturn(ctx context.Context, name string, kind service.Kind, st *service.State, p *presence) error {
 	defer systemd.StayAwake()()
 	for away := (service.Absence{Since: time.Now(), ByPackage: procinfo.Installing()}); ; async.Sleep(ctx, 2*systemd.Tick) {
 		s, err := look(ctx, name, *st)
 		if *st = s.State; ctx.Err() != nil {
 			return ctx.Err()
 		}
+		p.follow(s)
 		switch away.Next(time.Now(), s) {
 		case service.KeepWaiting:
 		case service.SuspectShutdown:
@@ -79,7 +84,7 @@ func awaitReturn(ctx context.Context, name string, kind service.Kind, st *servic
 
 // look reads the facts in the order that service.Sight describes. The error is that of systemd.
 func look(ctx context.Context, name string, last service.State) (service.Sight, error) {
-	st, err := stateOf(ctx, name)
+	st, err := stateWithJob(ctx, name)
 	if err != nil {
 		st = last
 	}

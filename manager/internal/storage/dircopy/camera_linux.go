@@ -11,6 +11,7 @@ import (
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/appdata"
+	"github.com/regent/regent/policy/appdata/instants"
 )
 
 const (
@@ -59,7 +60,7 @@ type Camera struct {
 	scatteredAt time.Time           // when a change last escaped a pause
 	vain        vain                // of the last pause, unless it gave an instant
 	wasRestless bool                // the last take has needed a pause, or has failed
-	nextHope    time.Time           // see hopelessMax
+	nextHope    time.Time           // see instants.HopeRest
 	sampledAt   time.Time           // see sampleSpeed
 
 	memo memo
@@ -141,17 +142,10 @@ func (c *Camera) tryTurn() bool {
 }
 
 func (i *instant) fulfills(wish Wish, asked time.Time, epoch int64) bool {
-	switch {
-	case i == nil || i.epoch != epoch:
+	if i == nil || i.epoch != epoch {
 		return false
-	case i.began.After(asked): // it was taken while this standby waited
-		return true
-	case wish.Within > 0 && asked.Sub(i.began) > time.Duration(wish.Within):
-		return false
-	case i.At == 0: // the next try would cost as much, and fail too
-		return asked.Sub(i.began) < i.every/2
 	}
-	return i.At > wish.After && asked.Sub(i.began) < i.every*4/5
+	return instants.Last{At: i.At, Age: asked.Sub(i.began), Every: i.every}.Fulfills(wish.After, time.Duration(wish.Within))
 }
 
 func (i *instant) release() {
@@ -185,7 +179,7 @@ func (c *Camera) takeNew(t *talk) *instant {
 	if err == nil {
 		result.shadows = c.shadows
 		err = (&take{Camera: c, scene: scene, ctx: t.ctx, advance: advance, search: t.search, reader: &t.reader}).run(result)
-		c.shadows.expires = time.Now().Add(retention(scene.Every))
+		c.shadows.expires = time.Now().Add(instants.Retention(scene.Every))
 	}
 	if err != nil {
 		result.Verdict = Verdict{Why: err.Error()}
@@ -222,9 +216,6 @@ func (c *Camera) prepareShadows(ctx context.Context, scene Scene, advance func()
 	c.moved = nil
 	return nil
 }
-
-// retention is how long a file counts as busy after its last change.
-func retention(every time.Duration) time.Duration { return max(3*every, 30*time.Second) }
 
 // dropShadows needs the turn. The files go when the last standby has read them.
 func (c *Camera) dropShadows() {

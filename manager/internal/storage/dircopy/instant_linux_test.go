@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/regent/regent/policy/appdata"
+	"github.com/regent/regent/policy/appdata/instants"
 	"github.com/regent/regent/tests/kit/scope"
 )
 
@@ -386,7 +387,7 @@ func TestAChangeInAQuietDirectoryIsNotMissed(t *testing.T) {
 	scope.Slow(t)
 	p := newPair(t)
 	app := p.withCamera()
-	p.sh(fmt.Sprintf(`mkdir -p crowd x/y; cd crowd; touch db $(seq %d)`, smallTree))
+	p.sh(fmt.Sprintf(`mkdir -p crowd x/y; cd crowd; touch db $(seq %d)`, instants.SmallTree))
 	p.calm()
 	db, n := p.open("crowd/db"), 0
 	app.whileRunning(func() {
@@ -531,7 +532,7 @@ func TestFilesThatWereWrittenOnceLeaveTheShadow(t *testing.T) {
 		t.Fatal("young files have no shadow")
 	}
 	p.calm()
-	p.sh(fmt.Sprintf(`mkdir many; cd many; seq %d | split -l 1 -a 4`, 2*floodMin))
+	p.sh(fmt.Sprintf(`mkdir many; cd many; seq %d | split -l 1 -a 4`, 2*instants.FloodMin))
 	p.copyExactly()
 	if p.shadowBytes() != 0 {
 		t.Errorf("the shadow has %d bytes", p.shadowBytes())

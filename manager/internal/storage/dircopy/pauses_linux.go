@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/regent/regent/policy/appdata"
+	"github.com/regent/regent/policy/appdata/instants"
 )
 
 // No text advises copy_except. A file that keeps changing is most likely a part of a database, even if it looks like a log.
@@ -62,13 +63,15 @@ func (t *take) limitFor(live pass, missed string) (time.Duration, error) {
 		return 0, t.vain.why
 	}
 	limit := t.pauses.Limit(t.now(), allowed, load.Needs)
-	switch {
-	case limit > 0 && (missed == "" || t.views[0].whole):
-		return limit, nil
-	case limit > 0 || live.scanTime > max(busy.time, allowed.Max/8):
+	forecast := instants.Forecast{Limit: limit, Max: allowed.Max, ScanTime: live.scanTime, ReadTime: busy.time, HasMissed: missed != ""}
+	forecast.ListsAll = len(t.views) > 0 && t.views[0].whole
+	switch forecast.Obstacle() {
+	case instants.Scattered:
 		return 0, fmt.Errorf(scatteredText, quote(culprit))
+	case instants.TooMuch:
+		return 0, t.tooSlow(busy, culprit)
 	}
-	return 0, t.tooSlow(busy, culprit)
+	return limit, nil
 }
 
 // unpaused blames a member that gets no pauses, if there is one.
@@ -85,7 +88,7 @@ func (t *take) outsiderRests() bool {
 	if unix.Lstat(t.vain.outsider, &s) != nil {
 		return t.vain.isLasting
 	}
-	t.vain.isLasting = t.vain.isLasting || time.Since(t.vain.at) > hopeTime/2
+	t.vain.isLasting = t.vain.isLasting || time.Since(t.vain.at) > instants.HopeTime/2
 	for _, v := range t.views {
 		if i := slices.IndexFunc(v.busy, func(it item) bool { return v.wholePath(it.path) == t.vain.outsider }); i >= 0 {
 			return !v.isRestless(v.busy[i])
@@ -181,8 +184,12 @@ func (f tooLargeFile) Error() string {
 // giveUpOn frees the room of a file that no pause can read.
 func (t *take) giveUpOn(setback error) {
 	var file tooLargeFile
-	if errors.As(setback, &file) && t.timeFor(file.size) > 2*t.scene.PauseMax && t.hasHoped && !t.pauses.WasTooSlow(t.now()) {
-		wait := min(max(2*t.tooLarge[file.inodeOf].wait, t.scene.Every), tooLargeMax)
+	if !errors.As(setback, &file) {
+		return
+	}
+	large := instants.LargeFile{ReadTime: t.timeFor(file.size), PauseMax: t.scene.PauseMax, WasRead: t.hasHoped, WasTooSlow: t.pauses.WasTooSlow(t.now())}
+	if large.IsHopeless() {
+		wait := instants.ShadowWait(t.tooLarge[file.inodeOf].wait, t.scene.Every)
 		t.tooLarge[file.inodeOf] = backoff{time.Now().Add(wait), wait}
 		t.shadows.of[file.source].forget(file.inode)
 	}
@@ -259,9 +266,7 @@ func (t *take) pause(limit time.Duration, live pass, result *instant) (setback, 
 	if missed.isRewritten {
 		escape = vain{why: fmt.Errorf(rewrittenText, quote(missed.path))}
 	}
-	// The next pause covers that file, so it is another try than this one.
-	t.pausedMisses++
-	if t.pausedMisses == 1 && (h.took < allowed.Max/10 || missed.isRewritten) {
+	if t.tries.Forgives(instants.Miss{Took: h.took, Max: allowed.Max, IsRewritten: missed.isRewritten}) {
 		return escape.why, nil
 	}
 	if escape.isMiss {
@@ -274,8 +279,8 @@ func (t *take) succeeded(h halt, pauseMax time.Duration, result *instant) {
 	t.pauses.Succeeded(h.took)
 	t.vain = vain{}
 	t.isIdle = !h.hasChanges
-	// A pause that has mostly waited for the app's own disk calls says nothing about the size.
-	if h.effort.took > h.took/2 && pauseMax == t.scene.PauseMax {
+	// The warning advises a higher copy_pause, which would not help against another limit.
+	if instants.IsAboutSize(h.took, h.effort.took) && pauseMax == t.scene.PauseMax {
 		result.Tight = t.pauses.Warning(h.effort.bytes, pauseMax)
 	}
 }

@@ -18,6 +18,7 @@ import (
 
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/policy/appdata"
+	"github.com/regent/regent/policy/appdata/instants"
 )
 
 const (
@@ -258,7 +259,7 @@ func (s *shadow) forgetAll() {
 func (v *view) prune(every time.Duration) {
 	v.wanted, v.busyDirs = map[int64]bool{}, map[string]bool{}
 	for inode, file := range v.spoilers {
-		if time.Since(file.at) > retention(every) {
+		if time.Since(file.at) > instants.Retention(every) {
 			delete(v.spoilers, inode)
 		} else {
 			v.want(file.path, inode)
@@ -267,7 +268,7 @@ func (v *view) prune(every time.Duration) {
 	for inode, f := range v.files {
 		f.lastChurn = f.churn
 		f.churn = 0
-		keepFor := retention(every)
+		keepFor := instants.Retention(every)
 		switch {
 		case f.size > largeFile && !f.rewritten:
 			keepFor = min(keepFor, 2*time.Minute)

@@ -2,6 +2,7 @@ package dircopy
 
 // How does the holder take an instant? It makes passes: each scans the busy directories, brings the shadow up to date,
 // and scans again. If nothing has changed during a pass, it has found an instant. Otherwise the next pass pauses the app.
+// Package policy/appdata/instants has the decisions, with their reasons.
 
 import (
 	"context"
@@ -16,16 +17,10 @@ import (
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/host/procinfo"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/appdata/instants"
 )
 
 const (
-	pausesMax = 4
-	// If no pause can succeed, some more passes hope for a quiet moment.
-	hopesMin, hopesMax = 2, 40
-	hopeTime           = time.Second
-	// smallTree is the number of files that a pause can scan twice in about 25 ms.
-	smallTree = 4000
-	floodMin  = 1000 // files
 	// heldMax limits the changed blocks that wait in memory for the end of a pause. A write may have to wait for the disk.
 	heldMax = 32 << 20
 	// A direct write may land long after its ctime, even in a frozen app.
@@ -33,12 +28,6 @@ const (
 	// After a file has changed between an instant and its transfer, all recent files get into the shadow for this time.
 	// A queue would otherwise lose another one in each try.
 	eagerFor = 10 * time.Minute
-	// A file that never rests must not be copied into the shadow again and again. The wait doubles up to this time.
-	tooLargeMax = time.Hour
-	// scatteredFor is how long the pauses list all directories after one has missed a change.
-	scatteredFor = time.Minute
-	// While no pause can succeed, reading in the hope of one takes a twentieth of the time. It begins again after this time.
-	hopelessMax = 5 * time.Minute
 )
 
 var errFlooded = errors.New("too many files are new")
@@ -51,12 +40,12 @@ type take struct {
 	advance func() error
 	search  *mappingSearch
 
-	began        time.Time
-	stood        time.Duration
-	pausedMisses int
-	hasWaited    bool // see awaitEbb
-	hasHoped     bool // a pass has read all files
-	isIdle       bool // the last pause has found no change
+	began     time.Time
+	stood     time.Duration
+	tries     instants.Tries
+	hasWaited bool // see awaitEbb
+	hasHoped  bool // a pass has read all files
+	isIdle    bool // the last pause has found no change
 
 	views  []*view
 	passes int
@@ -91,7 +80,10 @@ type miss struct {
 	isRewritten bool // the pass has read only its end
 }
 
-func (p pass) isStill() bool { return len(p.moving) == 0 && p.unsure == "" }
+// facts leaves HasMissed to the caller, because only the walk after the pass can tell.
+func (p pass) facts(number int) instants.Pass {
+	return instants.Pass{Number: number, HasMoved: len(p.moving) > 0, IsUnsure: p.unsure != "", HasNew: p.hasNew}
+}
 
 func (p pass) culprit() string {
 	if len(p.moving) > 0 {
@@ -113,46 +105,45 @@ func (t *take) run(result *instant) error {
 	}()
 	t.begin(t.search.recent())
 	var setback error
-	for pauses, hopes, began := 0, 0, time.Now(); pauses < pausesMax; {
-		isFirst := t.passes == 0
+	for hopingSince := time.Now(); t.tries.MayPause(); {
 		t.prepare()
 		live, err := t.pass()
+		facts := live.facts(t.passes)
 		var missed miss
-		if err == nil && (live.isStill() || isFirst) { // the first walk finds the busy directories
+		if err == nil && facts.NeedsWalk() {
 			missed, err = t.finish(live, result)
 		}
-		if result.At == 0 && isFirst && t.isFlooded() {
+		if result.At == 0 && facts.Number == 1 && t.isFlooded() {
 			t.awaitEbb()
 			continue
 		}
 		if err != nil || result.At != 0 {
 			return err
 		}
-		isSurelyBusy := len(live.moving) > 0 && !live.hasNew && missed.path == ""
-		if isFirst && !isSurelyBusy || live.isStill() && t.passes <= 2 || live.hasNew && t.passes == 2 {
-			began = time.Now()
+		facts.HasMissed = missed.path != ""
+		if facts.DeservesAnother() {
+			hopingSince = time.Now()
 			continue
 		}
 		limit, why := t.limitFor(live, missed.path)
 		if why != nil {
-			hopes++
-			if setback == nil || pauses == 0 { // a failed pause says more than the lack of time that follows from it
+			if setback == nil || !t.tries.HasPaused() { // a failed pause says more than the lack of time that follows from it
 				setback = why
 			}
-			if hopes >= hopesMax || hopes >= hopesMin && time.Since(began) > hopeTime {
+			if !t.tries.HopesAgain(time.Since(hopingSince)) {
 				break
 			}
 			async.Sleep(t.ctx, 2*tick)
 			continue
 		}
-		pauses++
+		t.tries.NotePause()
 		setback, err = t.pause(limit, live, result)
 		if err != nil || result.At != 0 {
 			return err
 		}
 	}
 	if t.hasHoped {
-		t.nextHope = time.Now().Add(min(20*time.Since(t.began), hopelessMax))
+		t.nextHope = time.Now().Add(instants.HopeRest(time.Since(t.began)))
 	}
 	t.giveUpOn(setback)
 	return setback
@@ -171,7 +162,7 @@ func (t *take) open() error {
 			return err
 		}
 		if time.Since(s.spoiledAt) < eagerFor {
-			t.views[len(t.views)-1].eagerFrom = t.began.Add(-retention(t.scene.Every)).UnixNano()
+			t.views[len(t.views)-1].eagerFrom = t.began.Add(-instants.Retention(t.scene.Every)).UnixNano()
 		}
 	}
 	return nil
@@ -191,7 +182,7 @@ func (t *take) isFlooded() bool {
 	for _, v := range t.views {
 		count += max(len(v.busy), len(v.wanted)) - len(v.files)
 	}
-	return count > floodMin && !t.hasWaited
+	return instants.AwaitsEbb(count, t.hasWaited)
 }
 
 // awaitEbb lets the files that are done become quiet, so that they need no shadow.
@@ -222,19 +213,15 @@ func (t *take) now() time.Duration { return time.Since(t.born) }
 // prepare does all that need not be done during a pause.
 func (t *take) prepare() {
 	mapped := t.search.recent()
-	var count int
-	var walkTime time.Duration
+	tree := instants.Tree{Misses: t.misses, SinceScatters: time.Since(t.scatteredAt)}
 	hasBusyFiles := false
 	for _, v := range t.views {
-		count += v.count
-		walkTime += v.walkTime
+		tree.Files += v.count
+		tree.WalkTime += v.walkTime
 		hasBusyFiles = hasBusyFiles || len(v.files) > 0
 	}
-	isSmall := 0 < count && count <= smallTree
-	// After the first walk, each miss shows that the app writes all over its directories.
-	mustCoverAll := (t.misses >= 2 || time.Since(t.scatteredAt) < scatteredFor) && 3*walkTime < t.scene.PauseMax
 	for _, v := range t.views {
-		v.mapped, v.whole = mapped, isSmall || mustCoverAll
+		v.mapped, v.whole = mapped, tree.ListsAll(t.scene.PauseMax)
 	}
 	if hasBusyFiles && t.inside == nil {
 		t.noteProcesses()
@@ -272,7 +259,7 @@ func (t *take) outlastsPause(v *view, it item) bool {
 }
 
 // mayDefer reports whether a pass leaves the large files to the pause that will follow, and so saves one reading of them.
-// That is so if the app has needed a pause last time, and still writes. If no pause can succeed, most readings are in vain too.
+// It asks only if the last take was no easy one.
 func (t *take) mayDefer(p pass) bool {
 	if !t.wasRestless || t.scene.InProcess || !t.deadline.IsZero() {
 		return false
@@ -286,10 +273,8 @@ func (t *take) mayDefer(p pass) bool {
 			isMapped = isMapped || f != nil && f.changed && len(v.mapped.writersOf(it.path, it.version, v.data)) > 0
 		}
 	}
-	if _, why := t.limitFor(p, ""); why != nil {
-		return isWritten && t.began.Before(t.nextHope)
-	}
-	return isWritten || isMapped
+	_, whyNoPause := t.limitFor(p, "")
+	return instants.Outlook{IsWritten: isWritten, IsMapped: isMapped, CanPause: whyNoPause == nil, IsResting: t.began.Before(t.nextHope)}.Defers()
 }
 
 func (t *take) pass() (p pass, err error) {
@@ -377,7 +362,7 @@ func (t *take) finish(p pass, result *instant) (missed miss, err error) {
 	if missed.path != "" {
 		t.misses++
 	}
-	if missed.path != "" || !p.isStill() {
+	if missed.path != "" || !p.facts(t.passes).IsStill() {
 		return missed, nil
 	}
 	if len(t.views) > 0 && t.search.hasClockJumped(t.views[0].mapped) { // then no ctime proves anything

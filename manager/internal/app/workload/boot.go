@@ -10,12 +10,12 @@ import (
 
 	"github.com/regent/regent/internal/host/disk"
 	"github.com/regent/regent/manager/internal/resource/compose"
-	"github.com/regent/regent/manager/internal/resource/systemd"
+	systemdunit "github.com/regent/regent/manager/internal/resource/unit"
 )
 
 // StillStarting returns a unit that the app needs, and that systemd has yet to start, or "". It blocks if a disk hangs.
 func (w Workload) StillStarting() string {
-	needs := systemd.Needs{Paths: w.namedPaths}
+	needs := systemdunit.Needs{Paths: w.namedPaths}
 	switch w.body.(type) {
 	case project:
 		needs.Daemon = compose.DaemonUnit
@@ -26,7 +26,7 @@ func (w Workload) StillStarting() string {
 			return ""
 		}
 	}
-	return systemd.StillStarting(needs)
+	return systemdunit.StillStarting(needs)
 }
 
 // namedPaths returns the absolute paths in the app's definition, and where their links lead.

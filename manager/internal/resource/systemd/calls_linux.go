@@ -11,7 +11,6 @@ import (
 	wire "github.com/godbus/dbus/v5"
 
 	"github.com/regent/regent/internal/async"
-	"github.com/regent/regent/policy/resource/service"
 )
 
 const (
@@ -86,6 +85,15 @@ func (c Conn) ShutsDown() bool {
 	return state == "stopping"
 }
 
+// MountPoint is for a mount unit.
+func (c Conn) MountPoint() (string, error) { return get[string](c, c.path(), "Mount", "Where") }
+
+// Jobs returns the jobs of all units.
+func (c Conn) Jobs() (jobs []dbus.JobStatus, _ error) {
+	err := c.manager("ListJobs").Store(&jobs)
+	return jobs, err
+}
+
 // UnitOf returns the unit of a process.
 func (c Conn) UnitOf(pid int) (string, error) {
 	var path wire.ObjectPath
@@ -99,7 +107,7 @@ func (c Conn) UnitOf(pid int) (string, error) {
 type Glance struct {
 	Load, Active, Sub string
 	Job               uint32 // 0: no start or stop waits or runs
-	JobType           service.JobType
+	JobType           string
 }
 
 // Glance is much cheaper than Properties.
@@ -112,7 +120,7 @@ func (c Conn) Glance() (Glance, error) {
 		return Glance{}, errors.New("systemd does not accept the name " + c.Name)
 	}
 	u := units[0]
-	return Glance{u.LoadState, u.ActiveState, u.SubState, u.JobId, service.JobType(u.JobType)}, nil
+	return Glance{u.LoadState, u.ActiveState, u.SubState, u.JobId, u.JobType}, nil
 }
 
 // IsLoaded is false for a stopped unit that no other unit refers to. Any other question makes systemd read such a unit's files.

@@ -18,5 +18,3 @@ func MayBeInUse(string) bool { return false }
 func LockUnused(string) (*os.File, error) { return nil, errNoSystemd }
 
 func ReloadIfRunning(context.Context) error { return nil }
-
-func StillStarting(Needs) string { return "" }

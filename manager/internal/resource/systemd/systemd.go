@@ -38,10 +38,3 @@ func Patience(hurry bool) time.Duration {
 }
 
 var errNoSystemd = errors.New("this machine does not run systemd. Give the app a command instead of a unit")
-
-// Needs is what an app needs from the boot of its machine.
-type Needs struct {
-	Unit   string          // the app's own; may be empty
-	Daemon string          // the unit that runs the app's processes; may be empty
-	Paths  func() []string // is called only while a mount is pending
-}

@@ -62,3 +62,5 @@ func Launch(context.Context, string) (appdata.Launch, error) {
 
 // Running finds nothing.
 func Running(string) ([]int, time.Time) { return nil, time.Time{} }
+
+func StillStarting(Needs) string { return "" }

@@ -105,7 +105,7 @@ func stateWithJob(ctx context.Context, name string) (st service.State, _ error) 
 			return err
 		}
 		g, err := s.Glance()
-		st.Job = g.JobType
+		st.Job = service.JobType(g.JobType)
 		return err
 	})
 	return st, err

@@ -41,3 +41,10 @@ type Outline struct {
 	User      string
 	WorkDir   string
 }
+
+// Needs is what an app needs from the boot of its machine.
+type Needs struct {
+	Unit   string          // the app's own; may be empty
+	Daemon string          // the unit that runs the app's processes; may be empty
+	Paths  func() []string // is called only while a mount is pending
+}

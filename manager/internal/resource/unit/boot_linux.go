@@ -1,37 +1,36 @@
-package systemd
+package unit
 
 import (
 	"context"
 	"slices"
 	"strings"
 
-	"github.com/coreos/go-systemd/v22/dbus"
-
+	"github.com/regent/regent/manager/internal/resource/systemd"
 	"github.com/regent/regent/policy/resource/service"
 )
 
 // StillStarting returns a unit that the app needs, and that systemd has yet to start. It returns "" if systemd does not tell.
 func StillStarting(n Needs) (awaited string) {
-	if CheckMachine() != nil {
+	if systemd.CheckMachine() != nil {
 		return ""
 	}
 	var mounts []pendingMount
-	_ = With(context.Background(), n.Unit, WorkMax, func(c Conn) error { // after an error, the app's examination says what is wrong
-		queued, err := c.queued()
+	_ = withService(context.Background(), n.Unit, systemd.WorkMax, func(s conn) error { // after an error, the app's examination says what is wrong
+		queued, err := s.queued()
 		switch {
 		case len(queued) == 0:
 		case slices.Contains(queued, n.Daemon):
 			awaited = n.Daemon
 		case n.Unit != "":
-			awaited = service.AwaitedUnit(n.Unit, queued, c.tiesOf)
+			awaited = service.AwaitedUnit(n.Unit, queued, s.tiesOf)
 		}
-		mounts = c.mountsAmong(queued)
+		mounts = s.mountsAmong(queued)
 		return err
 	})
 	if awaited != "" || len(mounts) == 0 {
 		return awaited
 	}
-	for _, path := range n.Paths() { // outside of With, because it may take long
+	for _, path := range n.Paths() { // outside of withService, because it may take long
 		for _, m := range mounts {
 			if service.ChangesPath(m.where, path) {
 				return m.unit
@@ -42,9 +41,8 @@ func StillStarting(n Needs) (awaited string) {
 }
 
 // queued returns the units whose start waits or runs.
-func (c Conn) queued() (units []string, _ error) {
-	var jobs []dbus.JobStatus
-	err := c.manager("ListJobs").Store(&jobs)
+func (s conn) queued() (units []string, _ error) {
+	jobs, err := s.Jobs()
 	for _, job := range jobs {
 		if service.JobType(job.JobType).Starts() {
 			units = append(units, job.Unit)
@@ -54,12 +52,12 @@ func (c Conn) queued() (units []string, _ error) {
 }
 
 // tiesOf is empty after an error.
-func (c Conn) tiesOf(unit string) service.Ties {
+func (s conn) tiesOf(unit string) service.Ties {
 	list := func(property string) []string {
-		names, _ := UnitProperty[[]string](c.Other(unit), property)
+		names, _ := systemd.UnitProperty[[]string](s.Other(unit), property)
 		return names
 	}
-	if g, _ := c.Other(unit).Glance(); g.Active == "active" {
+	if g, _ := s.Other(unit).Glance(); g.Active == "active" {
 		return service.Ties{IsActive: true}
 	}
 	return service.Ties{Needs: slices.Concat(list("Requires"), list("Requisite"), list("BindsTo")), Wants: list("Wants"), After: list("After")}
@@ -67,12 +65,12 @@ func (c Conn) tiesOf(unit string) service.Ties {
 
 type pendingMount struct{ unit, where string }
 
-func (c Conn) mountsAmong(units []string) (mounts []pendingMount) {
+func (s conn) mountsAmong(units []string) (mounts []pendingMount) {
 	for _, unit := range units {
 		if !strings.HasSuffix(unit, ".mount") {
 			continue
 		}
-		if where, err := get[string](c, c.Other(unit).path(), "Mount", "Where"); err == nil {
+		if where, err := s.Other(unit).MountPoint(); err == nil {
 			mounts = append(mounts, pendingMount{unit, where})
 		}
 	}

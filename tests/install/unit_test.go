@@ -91,6 +91,15 @@ var unitFaults = []fault{
 	{"reboot", false, func(t *testing.T, c *cluster) {
 		c.a.reboot(t, func() { _, _ = c.a.try("sudo systemctl reboot") }, func() { c.runsOn(t, c.b, c.c) })
 	}},
+	{"the node is up before what its unit needs", true, func(t *testing.T, c *cluster) {
+		c.a.asRoot(t, "systemctl stop regent")
+		c.runsOn(t, c.b, c.c)
+		c.a.asRoot(t, `systemd-run --no-block --unit=slow -p Type=oneshot -p Before=nginx.service sh -c 'until rm /run/booted 2>/dev/null; do sleep 0.1; done'
+			systemctl start regent`)
+		c.b.awaits(t, "sudo regent why web", "systemd is still starting slow.service")
+		c.runsOn(t, c.b, c.c)
+		c.a.asRoot(t, "touch /run/booted")
+	}},
 	{"bound units", true, withBoundUnits},
 	{"a standby boots", true, func(t *testing.T, c *cluster) {
 		c.c.reboot(t, func() { c.c.signal(t, syscall.SIGKILL) }, func() {})

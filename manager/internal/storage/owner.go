@@ -102,7 +102,8 @@ func (o *owner) tryToBegin(ctx context.Context, epoch policy.Epoch, dirs []Dir) 
 	var all []*opened
 	var found []appdata.Found
 	for _, d := range dirs {
-		dir := d.open(ctx, o.app)
+		stored.App = o.app // a record that the store lacks has no name
+		dir := o.openAsRecorded(ctx, stored.Record, d)
 		defer dir.close()
 		all, found = append(all, dir), append(found, dir.Found)
 	}

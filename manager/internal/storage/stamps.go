@@ -201,7 +201,7 @@ func (st *Stamper) lookAsStandby(ctx context.Context, app policy.App, r appdata.
 
 func (st *Stamper) look(ctx context.Context, r appdata.Record, dirs []Dir) (_ appdata.Report, found []appdata.Found) {
 	for _, d := range dirs {
-		o := d.open(ctx, r.App)
+		o := st.openAsRecorded(ctx, r, d)
 		if o.close(); !o.late {
 			found = append(found, o.Found)
 		}

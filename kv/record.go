@@ -213,7 +213,13 @@ func decodeApp(key policy.Key, value []byte) (r *policy.AppRecord, err error) {
 	if err := checkNames(r.Stranded.Node); err != nil && r.Stranded.Node != "" {
 		return nil, err
 	}
+	for _, place := range r.Unfiled {
+		if err := checkNames(place.Node); err != nil {
+			return nil, err
+		}
+	}
 	r.Stranded.Dirs = slices.Concat(r.Stranded.Dirs)
+	r.Unfiled = slices.Concat(r.Unfiled)
 	r.Ended, r.Failbacks = slices.Concat(r.Ended), slices.Concat(r.Failbacks) // nil if empty
 	return r, nil
 }

@@ -232,6 +232,9 @@ func (f *applyFlags) decide(doc *status.Document, reloads []nodePlan) (rollout.P
 func (f *applyFlags) refusalOf(refusals []rollout.Refusal) error {
 	var errs []error
 	for _, r := range refusals {
+		if lines := strings.Split(r.List, "\n"); r.List != "" {
+			_, _ = fmt.Fprint(f.command.ErrOrStderr(), paragraph(lines[0], lines[1:])) // the error follows anyway
+		}
 		errs = append(errs, failure("apply", "nothing was changed: %s", r.Cause).WithHint(r.Hint))
 	}
 	if !slices.ContainsFunc(refusals, func(r rollout.Refusal) bool { return r.Hint != refusals[0].Hint }) {

@@ -21,7 +21,7 @@ import (
 // inspectMax keeps a node that hangs from holding up a move.
 const inspectMax = 2 * time.Second
 
-// withFreshSettings lets the nodes of some apps look at their settings now, because the last edit may be seconds old.
+// withFreshSettings lets the nodes of some apps look at their settings and their files now, because the last edit may be seconds old.
 // It returns the status after that, or else doc.
 func (c *Command) withFreshSettings(ctx context.Context, doc *status.Document, fits func(*status.App) bool) *status.Document {
 	type look struct {
@@ -31,10 +31,13 @@ func (c *Command) withFreshSettings(ctx context.Context, doc *status.Document, f
 	var looks []look
 	for i := range doc.Apps {
 		a := &doc.Apps[i]
-		if a.What == nil || !a.What.Kind.HasSettings() || a.Node == "" || !fits(a) {
+		if a.What == nil || a.Node == "" || !fits(a) {
 			continue
 		}
 		for _, n := range slices.Concat(a.Nodes...) {
+			if n != a.Node && !a.What.Kind.HasSettings() {
+				continue
+			}
 			if l := (look{a.Group()[0], n}); doc.FindNode(n).State == status.NodeUp && !slices.Contains(looks, l) {
 				looks = append(looks, l)
 			}

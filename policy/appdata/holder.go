@@ -35,7 +35,7 @@ type Patience struct {
 	Timeout   time.Duration // its failover timeout, or Forever; 0: it has none
 	Commanded bool          // its next start is an operator's command, and no failover
 	Database  bool          // the copy may be that of a running database, and the user has not accepted such copies
-	Stranded  bool          // the holder has state of which there is no copy at all
+	Stranded  bool          // the holder has proven state of which there is no copy at all
 }
 
 // Wait returns how long after the holder's last sign of life the app waits for it.

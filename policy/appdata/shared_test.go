@@ -24,6 +24,8 @@ func TestEachFieldOfASteeringIsCompared(t *testing.T) {
 		switch v := reflect.ValueOf(&s).Elem().FieldByIndex(field.Index); {
 		case v.Kind() == reflect.Slice:
 			v.Set(reflect.MakeSlice(v.Type(), 1, 1))
+		case v.Kind() == reflect.String:
+			v.SetString("x")
 		case v.Kind() == reflect.Bool:
 			v.SetBool(true)
 		case v.Kind() == reflect.Struct && v.Field(0).Kind() == reflect.String:

@@ -27,13 +27,16 @@ type Steering struct {
 	FailsAlone bool // this node fails a check "eligible" that the owner passes
 
 	Stranded policy.Stranded // as in the app's record
+	Unfiled  policy.Unfiled  // the same
+	RanLast  node.Name       // only with Unfiled: the owner, or else the node that has released the app
 }
 
 // Equal is called for each app in each step, so it must not allocate.
 func (s Steering) Equal(o Steering) bool {
 	return s.Looks == o.Looks && s.Owns == o.Owns && s.Highest == o.Highest && s.Round == o.Round && s.FailsAlone == o.FailsAlone &&
 		slices.Equal(s.Nodes, o.Nodes) && slices.Equal(s.Failed, o.Failed) &&
-		slices.Equal(s.Reachable, o.Reachable) && slices.Equal(s.Worse, o.Worse) && s.Stranded.Equal(o.Stranded)
+		slices.Equal(s.Reachable, o.Reachable) && slices.Equal(s.Worse, o.Worse) && s.Stranded.Equal(o.Stranded) &&
+		slices.Equal(s.Unfiled, o.Unfiled) && s.RanLast == o.RanLast
 }
 
 // Copy is the copy of another node.

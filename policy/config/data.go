@@ -47,6 +47,41 @@ func storages(dst *[]Storage) field {
 	})
 }
 
+// noData is the answer of an app that keeps nothing. In a list, that word is still the name of a volume.
+const noData = "none"
+
+func saysNoData(v tree.Value) bool { return v.IsText() && v.Text == noData }
+
+// data returns the field for the key "data".
+func data(a *App) field {
+	list := storages(&a.Data)
+	return field{
+		allowed: list.allowed + ", or `none`",
+		read: func(d *decoder, v tree.Value, what string) {
+			a.HasNoData = saysNoData(v)
+			if a.HasNoData {
+				a.Data = nil
+				return
+			}
+			list.read(d, v, what)
+		},
+		print: func() string {
+			if a.HasNoData {
+				return noData
+			}
+			return list.print()
+		},
+	}
+}
+
+// OwesAnswerOnData reports whether the app is a unit that does not say where its data is. No search finds the files of
+// a service that runs as root, so "regent apply" asks before the first start.
+func (a App) OwesAnswerOnData() bool {
+	isService := a.Unit != "" && a.Compose == "" && !a.Schedule.IsSet()
+	hasAnswer := a.HasNoData || len(a.Data) > 0 || len(a.Mounts) > 0
+	return isService && !hasAnswer
+}
+
 func (d *decoder) storage(v tree.Value, what string) Storage {
 	const expected = "an absolute path such as /srv/wiki, or the name of a Compose volume"
 	switch name := d.text(v, expected); {
@@ -98,6 +133,8 @@ func (d *decoder) checkData(c *Config) {
 			switch mounter := mounted.appAt(string(s)); {
 			case s.IsVolume() && a.Compose == "" && strings.Contains(string(s), ":"):
 				d.errorf(at, "the data %q of %s is not an absolute path", s, a.Name).Hint = colonHint
+			case s == noData && a.Compose == "":
+				d.errorf(at, "the data of %s has none in a list", a.Name).Hint = "write data: none, or list only directories"
 			case s.IsVolume() && a.Compose == "":
 				d.errorf(at, "the data %q of %s is not an absolute path", s, a.Name).Hint = "begin it with /. Only a Compose project can name a volume"
 			case systemPath.MatchString(string(s)):

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/regent/regent/policy"
 )
 
 func TestFormsOfData(t *testing.T) {
@@ -27,9 +29,49 @@ func TestFormsOfData(t *testing.T) {
 	}
 }
 
+func TestWhichAppsOweAnAnswerOnData(t *testing.T) {
+	for text, want := range map[string]bool{
+		"apps: {a: {unit: a.service}}":                                       true,
+		"apps: {a: {unit: a.service, disposable: /var/lib/a}}":               true,
+		"apps: {a: {unit: a.service, data: none}}":                           false,
+		"apps: {a: {unit: a.service, data: /srv/a}}":                         false,
+		"apps: {a: {unit: a.service, mount: {device: /dev/b, path: /a}}}":    false,
+		"apps: {a: {unit: a.service, schedule: '0 3 * * *', nodes: [n@a]}}":  false,
+		"apps: {a: {command: [x]}}":                                          false,
+		"apps: {a: {compose: /c.yaml}}":                                      false,
+		"{defaults: {data: none}, apps: {a: {unit: a.service}}}":             false,
+		"{defaults: {data: none}, apps: {a: {unit: a.service, data: null}}}": true,
+		`[{regent, [{apps, [{a, [{unit, "a.service"}, {data, none}]}]}]}].`:  false,
+	} {
+		c := yamlConfig(t, text)
+		if got := c.Apps[0].OwesAnswerOnData(); got != want {
+			t.Errorf("%s: got %v", text, got)
+		}
+		if again := yamlConfig(t, c.YAML()); again.Apps[0].OwesAnswerOnData() != want {
+			t.Errorf("the answer is lost in\n%s", c.YAML())
+		}
+	}
+}
+
+func TestTheAnswerNoneFitsOtherDefaults(t *testing.T) {
+	c := yamlConfig(t, "{defaults: {data: none, copy_every: 10s, nodes: [n@a, n@b]}, apps: {a: {unit: a.service}, b: {unit: b.service, data: /srv/b}}}")
+	if a, b := c.Apps[0], c.Apps[1]; !a.HasNoData || a.CopyEvery != 0 || b.HasNoData || len(b.Data) != 1 || b.CopyEvery == 0 {
+		t.Errorf("got\n%s", c.YAML())
+	}
+}
+
+func TestTheAnswerNoneRestartsNothing(t *testing.T) {
+	used := yamlConfig(t, "apps: {a: {unit: a.service}}")
+	r := PlanReload(Running{Config: used, Runs: []policy.App{"a"}, Check: func(App) error { return nil }}, yamlConfig(t, "apps: {a: {unit: a.service, data: none}}"))
+	if len(r.Renewed) > 0 || len(r.Changes) != 1 || r.Changes[0].Effect != Changed || !r.Config.Apps[0].HasNoData {
+		t.Errorf("got %v, and restarts of %v", r.Changes, r.Renewed)
+	}
+}
+
 func TestBadDataIsRefused(t *testing.T) {
 	for keys, want := range map[string]string{
 		"data: wiki":                          "not an absolute path",
+		"data: [none, /a]":                    "none in a list",
 		"data: ./wiki":                        "expected an absolute path",
 		"data: ''":                            "empty string",
 		`data: "/a\nb"`:                       "expected an absolute path",

@@ -131,6 +131,13 @@ func (d *decoder) checkDefaults(v tree.Value) {
 			keys[i].read = refuseDefault(reason)
 		}
 	}
+	dataKey := findKey(keys, "data")
+	refuseData := dataKey.read
+	dataKey.read = func(d *decoder, v tree.Value, what string) {
+		if !saysNoData(v) {
+			refuseData(d, v, what)
+		}
+	}
 	times := findKey(keys, "schedule")
 	refuseCron := refuseDefault("it would turn every app into a job")
 	findKey(times.keys, "cron").read = refuseCron

@@ -20,7 +20,7 @@ var ownKeys = map[string]string{
 	"announce":              "it points the clients of one app at its owner",
 	"mount":                 "a disk moves with one app",
 	"volume_dir":            "the volumes of the projects would mix",
-	"data":                  "data belongs to one app",
+	"data":                  "data belongs to one app, and only data: none fits several",
 	"disposable":            "it names the directories or volumes of one app",
 	"cleanup":               "it removes what one app leaves behind, while the others still run",
 	"beside":                "it would put all apps into one group",
@@ -209,6 +209,8 @@ func ruleFor(l leaf) rule {
 		return rule{func(t *taker) bool { return !t.isJob() || len(t.partners()) == 0 }, "apps that are not jobs with the key with"}
 	case "schedule":
 		return rule{(*taker).isJob, "jobs"}
+	case "data":
+		return rule{func(t *taker) bool { return t.Unit != "" && t.Compose == "" && len(t.Mounts) == 0 }, "units without a mount"}
 	case "max_lag":
 		return rule{func(t *taker) bool { return len(t.Data) > 0 }, "apps with data"}
 	case "copy_every":

@@ -175,6 +175,7 @@ type App struct {
 	FloatingIPs         []FloatingIP
 	Mounts              []Mount
 	Data                []Storage     // sorted; without the Mounts
+	HasNoData           bool          // a file says "data: none"
 	MaxLag              time.Duration // 0 without Data
 	Disposable          []Storage     // sorted
 	Env                 map[string]string
@@ -250,7 +251,7 @@ func (a *App) keys() []key {
 		{"announce", announce(&a.Announce), ""},
 		{"mount", mounts(&a.Mounts), "Shared disks that [move with the app](disks.md)."},
 		{"volume_dir", volumeDir(&a.VolumeDir).before(warnAboutExpansion), "A directory on the `mount` for [a project's volumes](compose.md#how-do-i-put-the-volumes-on-a-shared-disk)."},
-		{"data", storages(&a.Data), "The directories or Compose volumes of [the app's data](data.md)."},
+		{"data", data(a), "The directories or Compose volumes of [the app's data](data.md). A new unit without any needs `none`."},
 		{"copy_every", duration(&a.CopyEvery, copyEveryMin), "How often regent [copies `data` to the standbys](data.md#how-do-i-keep-copies-on-the-standbys). The minimum is `5s`."},
 		{"copy_bandwidth", bandwidth(&a.CopyBandwidth), "The limit for all standbys together, such as `10MB/s` or `80Mbit/s`."},
 		{"copy_except", patterns(&a.CopyExcept), "Paths that regent neither copies nor deletes, as in a `.gitignore`. `/cache/*` copies that directory empty."},

@@ -176,6 +176,10 @@ func (node Running) compareApp(old, wanted *App) (changes []Change) {
 		changes = append(changes, Change{Key: appKey(a.Name) + ".cleanup.on_failure", Effect: Changed, Detail: fromTo(before, after)})
 		a.Cleanup.Blocks = b.Cleanup.Blocks
 	}
+	if a.HasNoData != b.HasNoData && slices.Equal(a.Data, b.Data) { // that answer restarts nothing either
+		changes = append(changes, Change{Key: appKey(a.Name) + ".data.none", Effect: Changed, Detail: fromTo(fmt.Sprint(a.HasNoData), fmt.Sprint(b.HasNoData))})
+		a.HasNoData = b.HasNoData
+	}
 	before, after := a.settings(), b.settings()
 	for _, key := range before.Differing(after) {
 		c := Change{Key: key, Effect: Changed, Detail: fromTo(before[key], after[key])}

@@ -37,7 +37,10 @@ type Survey struct {
 	First map[policy.App]appdata.Content `json:"first,omitempty"` // what the node has for each app whose data has no stamp yet
 
 	// Refusals says why "regent apply" must not go on. Each text has the cause, and after the first full stop the way out.
+	// Further lines list the places of a question.
 	Refusals map[policy.App][]string `json:"refusals,omitempty"`
+
+	Unanswered map[policy.App]string `json:"unanswered,omitempty"` // the refusal for each new unit that does not say where its data is
 
 	Copies map[policy.App][]string `json:"copies,omitempty"` // the warnings for each app with the key copy_every; a list may be empty, but not nil
 }
@@ -48,6 +51,9 @@ func (s *Survey) Refuse(app policy.App, texts ...string) {
 		s.Refusals = put(s.Refusals, app, append(s.Refusals[app], texts...))
 	}
 }
+
+// Ask adds to Unanswered.
+func (s *Survey) Ask(app policy.App, text string) { s.Unanswered = put(s.Unanswered, app, text) }
 
 // RunningUnit is a unit of the files that runs without regent.
 type RunningUnit struct {

@@ -94,3 +94,17 @@ func strandedRule(a *status.App) string {
 	}
 	return ""
 }
+
+// stakeOf returns what the remark of node n costs, as the beginning of its cause. It is empty unless files keep an app there.
+func stakeOf(d *status.Document, n node.Name, r status.Remark) string {
+	a := d.FindApp(r.App)
+	if r.Kind != trouble.Storage || a == nil || len(a.Stranded) == 0 || a.DataOn != n {
+		return ""
+	}
+	const namesMax = 8
+	apps := status.JoinFirst(a.Group(), namesMax, ", ")
+	if a.StrandedUnproven {
+		return apps + " can still fail over, but can't be moved, because "
+	}
+	return apps + " can't fail over, because "
+}

@@ -139,7 +139,7 @@ func (f *finder) remarks(fits func(status.Remark) bool) {
 			same := func(o status.Remark) bool { return o.App == r.App && o.Text == r.Text }
 			alike := f.NodesWhere(func(o status.Node) bool { return slices.ContainsFunc(o.Remarks, same) })
 			t := r.Trouble()
-			cause := status.OneLine(t.Text)
+			cause := stakeOf(f.Document, n.Name, r) + status.OneLine(t.Text)
 			t.Node = n.Name
 			t.Diagnosis = cause
 			t.Text = fmt.Sprintf("%s on %s: %s", subjectOf(r), status.Join(alike, ", "), cause)

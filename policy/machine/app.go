@@ -44,10 +44,10 @@ type app struct {
 	haltCheck    haltCheck
 	setback
 	fitness      fitness.State
-	data         appdata.Report   // see DataChecked
-	found        *policy.Stranded // see StateFound; nil: this node has not looked under its claim
-	looksUnder   policy.Nonce     // the claim to which found belongs
-	differs      bool             // see SettingsCompared
+	data         appdata.Report // see DataChecked
+	found        *stateLook     // see StateFound; nil: this node has not looked under its claim
+	looksUnder   policy.Nonce   // the claim to which found belongs
+	differs      bool           // see SettingsCompared
 	recheck      recheck
 	holderData   appdata.Report   // the last report of another node that had the data; it outlasts that node
 	sawCopy      bool             // some report has depended on a holder; without one, anyHolder need not search them
@@ -249,6 +249,7 @@ func (m *Machine) write(a *app, op Op, change func(*policy.AppRecord)) *request 
 	} else if a.last != nil {
 		rec.Order = a.last.Order // the order must not be carried out again
 		rec.Stranded = a.last.Stranded
+		rec.Unfiled = a.last.Unfiled
 	}
 	old := rec
 	if m.follows(a) { // the member must not carry the order out again when it leaves the group

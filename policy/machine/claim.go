@@ -219,4 +219,5 @@ func (m *Machine) emitClaim(a *app, r *request) {
 		event.Type, event.From = audit.EventType(a.claim.startType), a.claim.from // a live owner has passed the app on
 		m.emit(event)
 	}
+	m.emitLeftBehind(a, r)
 }

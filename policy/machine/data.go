@@ -70,7 +70,7 @@ func (m *facts) lacksData(a *app) (status.Standing, string) {
 		}
 	}
 	own := a.dataReport()
-	if a.rec != nil && a.rec.Stranded.Node == m.cfg.Self { // the app has run on these files
+	if a.strandedHolder() == m.cfg.Self { // the app has run on these files
 		own.First = appdata.Content{}
 	}
 	switch state, why := own.Among(peers); state {

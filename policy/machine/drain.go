@@ -71,7 +71,7 @@ func (m *facts) hasOnlyData(a *app, n node.Name) bool {
 			return other != n && m.dataOn(b, other).State == appdata.Fit && len(m.lostByMove(a, other)) == 0
 		}
 		isHolder := b.data.Holder == n || m.lastDataOn(b, n).Holder == n
-		isStranded := b.rec != nil && b.rec.Stranded.Node == n
+		isStranded := b.strandedHolder() == n
 		return isStranded || isHolder && !slices.ContainsFunc(a.Spec.Nodes(), hasAll)
 	})
 }

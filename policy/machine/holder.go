@@ -53,6 +53,7 @@ type holding struct {
 	app        *app
 	holder     node.Name
 	isStranded bool // nobody copies it: see stranded.go
+	isQuestion bool // it is stranded, but nothing proves that the app needs it
 }
 
 // lackedOn returns the holdings of the app's group of which node n has only an incomplete copy. For a service,
@@ -66,8 +67,8 @@ func (m *facts) lackedOn(a *app, n node.Name) (lacked []holding) {
 		all = []*app{a}
 	}
 	for _, b := range all {
-		if holder := b.strandedFrom(n); holder != "" {
-			lacked = slices.Insert(lacked, 0, holding{app: b, holder: holder, isStranded: true})
+		if h := b.strandedFrom(n); h.holder != "" {
+			lacked = slices.Insert(lacked, 0, h)
 		}
 		if b != a && m.awaitsAccepted(b, n) {
 			lacked = append(lacked, holding{app: b, holder: b.data.Holder})
@@ -205,7 +206,7 @@ func (m *facts) patience(paused bool, h holding, n node.Name) appdata.Patience {
 	if m.leavesByDrain(paused, h, n) {
 		p.Commanded = true
 	}
-	p.Stranded = h.isStranded
+	p.Stranded = h.isProven()
 	p.Database = m.dataOn(h.app, n).Copy.Waits
 	if head.Spec.Timeout != policy.Infinite {
 		p.Timeout = head.timeout()
@@ -315,7 +316,7 @@ func (m *facts) anyHolder(a *app, is func(*member) bool) bool {
 	fits := func(r appdata.Report) bool {
 		return dependsOnHolder(r) && r.Holder != m.cfg.Self && is(m.memberOf[r.Holder])
 	}
-	if a.rec != nil && a.rec.Stranded.Node != "" && a.rec.Stranded.Node != m.cfg.Self && is(m.memberOf[a.rec.Stranded.Node]) {
+	if holder := a.strandedHolder(); holder != "" && holder != m.cfg.Self && is(m.memberOf[holder]) {
 		return true
 	}
 	return fits(a.data) || a.sawCopy && m.anyReport(a, func(_ *member, ab *AppHeartbeat) bool { return fits(ab.Data) })

@@ -164,9 +164,13 @@ func (m *display) standing(a *app, n, chosenNode node.Name, cause status.Cause, 
 	}
 	s, why := m.whyUnable(a, n)
 	standsBy := s == status.StandingIncomplete && a.rec != nil && m.live(a.rec.Owner) // it takes over if the owner is lost
+	var stranded holding
+	if s == status.StandingIncomplete {
+		stranded = m.strandedOn(a, n)
+	}
 	switch {
-	case s == status.StandingIncomplete && m.strandedOn(a, n).isStranded:
-		return s, trouble.Lacks(m.strandedOn(a, n).holder, m.strandedOn(a, n).app.rec.Stranded.Dirs)
+	case stranded.isProven(), stranded.isQuestion && !standsBy:
+		return s, trouble.Lacks(stranded.holder, stranded.dirs())
 	case standsBy && owner == "":
 		return status.StandingWaits, ""
 	case s != "" && !standsBy:

@@ -248,6 +248,7 @@ func (m *display) addGroups(all []status.App) {
 		}
 		s.Candidates, s.Next, s.DataOn = withCopiesOf(s, head.Candidates), head.Next, head.DataOn
 		s.Stranded = head.Stranded
+		s.StrandedUnproven = head.StrandedUnproven
 		if s.Cause == status.CauseStuck && head.State != status.AppRunning { // the head waits for that process
 			head.State, head.Cause, head.Error = s.State, s.Cause, a.blame(s.Error)
 		}
@@ -290,7 +291,8 @@ func (m *display) addData(a *app, s *status.App) {
 			c.Incomplete, s.DataOn = len(m.lostByMove(a, c.Node)) > 0, lacked[0].holder
 		}
 		if h := m.strandedOn(a, c.Node); h.isStranded && c.Node != s.Node {
-			s.Stranded = h.app.rec.Stranded.Dirs
+			s.Stranded = h.dirs()
+			s.StrandedUnproven = h.isQuestion
 		}
 		c.Copy = m.dataOn(a, c.Node).Copy
 	}

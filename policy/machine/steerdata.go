@@ -48,6 +48,10 @@ func (d *dataSteerer) steer(m *Machine) {
 func (d *dataSteerer) steeringOf(m *Machine, a *app) (s appdata.Steering) {
 	if a.rec != nil {
 		s.Stranded = a.rec.Stranded
+		s.Unfiled = a.rec.Unfiled
+	}
+	if len(s.Unfiled) > 0 {
+		s.RanLast = a.lastNode()
 	}
 	// Without the key "data" here, a start still stamps its mounts, and a standby is still told why it gets no copy.
 	hasData := func(_ *member, ab *AppHeartbeat) bool { return ab.Data.State != "" }

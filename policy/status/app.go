@@ -83,6 +83,8 @@ type App struct {
 
 	Stranded []string `json:"stranded,omitempty"` // DataOn has state of the group in these directories, and nobody copies it
 
+	StrandedUnproven bool `json:"stranded_unproven,omitempty"` // that state is only a question, so it stops a move, but no failover
+
 	CopyRound appdata.Round `json:"copy_round,omitzero"` // set while a move waits for a copy
 
 	Singleton bool `json:"singleton,omitempty"` // "regent run" runs the app; its nodes are the candidates

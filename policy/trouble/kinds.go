@@ -106,6 +106,7 @@ const (
 	Stray        Kind = "stray"
 	Container    Kind = "container"
 	Storage      Kind = "storage"
+	LeftBehind   Kind = "left_behind"
 	Trap         Kind = "trap"
 	Escapes      Kind = "escapes"
 	Timer        Kind = "timer"
@@ -239,6 +240,7 @@ var Table = []Row{
 	{Kind: Stray, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "containers or other work of an app may run without regent"},
 	{Kind: Container, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "a container is unhealthy or paused, or Docker does not tell"},
 	{Kind: Storage, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "an app would not find all its data on another machine, or a Compose project names data that it lacks"},
+	{Kind: LeftBehind, Level: Notice, Topic: appsOfNode, Meaning: "a standby has files of an app that its keys don't name"},
 	{Kind: Trap, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "a setting of a database would do harm in a recovery, or after a failover"},
 	{Kind: Escapes, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "an app hands its work to processes that regent can't stop"},
 	{Kind: Timer, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "a systemd timer triggers the unit of an app that has no schedule"},

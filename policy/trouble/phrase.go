@@ -57,6 +57,11 @@ func WouldLeave(app policy.App, on, holder node.Name, dirs []string) string {
 	return fmt.Sprintf("%s would start on %s without the state that %s has in %s", app, on, holder, strings.Join(dirs, ", "))
 }
 
+// StayedBehind says what an app lacks after it has left some files that its keys don't name.
+func StayedBehind(holder node.Name, dirs []string) string {
+	return fmt.Sprintf("%s has stayed behind on %s, because the key data does not name that", strings.Join(dirs, ", "), holder)
+}
+
 // ToAcceptLoss is the advice for an app that waits for its data.
 func ToAcceptLoss(app policy.App, on node.Name) string {
 	return fmt.Sprintf("To accept the loss, run: regent accept %s --on %s", app, on)

@@ -1,15 +1,26 @@
 package machinetest
 
 import (
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/appdata"
+	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/standby/rehearsal"
+	"github.com/regent/regent/policy/trouble"
 )
 
 func (n *testNode) findsState(dirs ...string) {
 	n.step(machine.StateFound{App: "myapp", Dirs: dirs})
+	n.c.run(time.Second)
+}
+
+func (n *testNode) findsQuestion(dir string, filed ...string) {
+	n.step(machine.StateFound{App: "myapp", Places: policy.Unfiled{{Node: n.name, Dir: dir}}, Filed: filed})
 	n.c.run(time.Second)
 }
 
@@ -73,6 +84,84 @@ func TestAnOperatorMayGiveStrandedStateUp(t *testing.T) {
 		c.run(time.Minute)
 		c.wantOn("n2")
 	})
+}
+
+func questionOnN1(t *testing.T) *cluster {
+	c := strandedOnN1(t)
+	c.node("n1").findsQuestion("/home/deploy/dump.tar")
+	return c
+}
+
+func TestAQuestionStopsAMove(t *testing.T) {
+	c := questionOnN1(t)
+	c.order("n2", takeOver, "without the state that n1@h has in /home/deploy/dump.tar")
+	c.order("n2", drain("n1"), "without the state that n1@h has in /home/deploy/dump.tar")
+	c.run(time.Minute)
+	c.wantOn("n1")
+	c.node("n1").findsState()
+	c.run(10 * time.Second)
+	c.wantOn("n2")
+}
+
+func TestAQuestionCostsNoFailover(t *testing.T) {
+	c := questionOnN1(t)
+	d := c.node("n3").document()
+	if afterLoss, afterDrain := explain.ForecastOf(d, "n1@h")[0].Then, explain.Successors(d, "n1@h")["myapp"]; afterLoss != "n2@h" || afterDrain != "" {
+		t.Errorf("the forecast is %q after a loss, and %q after a drain", afterLoss, afterDrain)
+	}
+	if why := rehearsal.Refusal(d, d.FindApp("myapp"), ""); !strings.Contains(why, "dump.tar") {
+		t.Errorf("a rehearsal gets %q", why)
+	}
+	c.node("n1").kill()
+	c.run(10 * time.Second)
+	c.wantOn("n2")
+	c.wantInTrace("/home/deploy/dump.tar has stayed behind on n1@h")
+
+	g := bootGroup(t, nil)
+	g.wantSteps(groupOnN1)
+	g.node("n1").findsQuestion("/srv/shop")
+	g.node("n1").kill()
+	g.run(10 * time.Second)
+	g.wantOn("n2")
+}
+
+// A reboot is no lost machine.
+func TestAQuestionWaitsForAReboot(t *testing.T) {
+	c := questionOnN1(t)
+	c.powerOff()
+	c.node("n2").boot()
+	c.node("n3").boot()
+	c.run(appdata.ReturnWait - time.Minute)
+	c.wantOn("")
+	c.run(2 * time.Minute)
+	c.wantOn("n2")
+}
+
+func TestTheRecordKeepsWhatHasStayedBehindUntilItIsFiled(t *testing.T) {
+	c := questionOnN1(t)
+	c.node("n1").kill()
+	c.run(10 * time.Second)
+	c.node("n2").findsQuestion("/srv/new")
+	if got := c.records[appKey].App.Unfiled.Dirs(); !slices.Equal(got, []string{"/home/deploy/dump.tar", "/srv/new"}) {
+		t.Errorf("the record has %v", got)
+	}
+	c.node("n2").findsQuestion("/srv/new", "/home/deploy")
+	if got := c.records[appKey].App.Unfiled.Dirs(); !slices.Equal(got, []string{"/srv/new"}) {
+		t.Errorf("the record has %v", got)
+	}
+}
+
+func TestTheCheckSaysWhatIsAtStake(t *testing.T) {
+	for want, c := range map[string]*cluster{
+		"myapp can't fail over, because files":                         strandedOnN1(t),
+		"myapp can still fail over, but can't be moved, because files": questionOnN1(t),
+	} {
+		c.node("n1").step(machine.Remarked{App: "myapp", Kind: trouble.Storage, Text: "files would stay behind", Advice: "File them"})
+		c.run(5 * time.Second)
+		if got := explain.Troubles(c.node("n3").document()).Of(trouble.Storage); len(got) != 1 || !strings.Contains(got[0].Text, want) {
+			t.Errorf("got %v, want %q", got, want)
+		}
+	}
 }
 
 func TestAGroupGoesBackIfAFollowersStateIsReadLate(t *testing.T) {

@@ -25,3 +25,15 @@ func TestNoGroupMovesAwayFromTheStateOfAFollower(t *testing.T) {
 		t.Errorf("%s: expected the group to be stuck: %v", stranded.KeepsHead, v)
 	}
 }
+
+func TestAQuestionStopsAMoveButNoFailover(t *testing.T) {
+	for _, follows := range []bool{false, true} {
+		holds(t, &stranded.Model{IsQuestion: true, Follows: follows})
+	}
+	if v := model.Explore(&stranded.Model{IsQuestion: true, Flaw: stranded.HeedsNoQuestion}); v.Broken == "" {
+		t.Errorf("%s: expected the app to move: %v", stranded.HeedsNoQuestion, v)
+	}
+	if v := model.Explore(&stranded.Model{IsQuestion: true, Flaw: stranded.AwaitsQuestion}); v.Stuck == 0 {
+		t.Errorf("%s: expected the app to be stuck: %v", stranded.AwaitsQuestion, v)
+	}
+}

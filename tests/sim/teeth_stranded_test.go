@@ -3,7 +3,13 @@ package sim
 // strandedTeeth break the rules for state that nobody copies, and for the first data.
 var strandedTeeth = []tooth{
 	{name: "stranded: a lost holder is given up", by: "T1", also: "I5|I6|why", stranded: true, edits: []edit{
-		{inMachine + "holder.go", "p.Stranded = h.isStranded", ""},
+		{inMachine + "holder.go", "p.Stranded = h.isProven()", ""},
+	}},
+	{name: "stranded: a question holds no app", by: "T4", also: "I5|I6|why", stranded: true, edits: []edit{
+		{inMachine + "stranded.go", "case a.rec.Unfiled.Has(a.lastNode()):", "case false:"},
+	}},
+	{name: "stranded: a question takes the failover away", pkg: "tests/machinetest", by: "TestAQuestionCostsNoFailover", edits: []edit{
+		{inMachine + "holder.go", "p.Stranded = h.isProven()", "p.Stranded = h.isStranded"},
 	}},
 	{name: "stranded: a release forgets the last look", by: "T2", stranded: true, edits: []edit{
 		{inMachine + "owner.go", "a.noteState(rec)\n\tm.handBack", "m.handBack"},

@@ -182,3 +182,19 @@ func User(pid int) int {
 	_, _ = fmt.Sscan(rest, &unused, &unused, &unused, &uid)
 	return uid
 }
+
+// BoundElsewhere returns the directories that a bind mount shows again under a path for which counts() is true.
+func BoundElsewhere(table []Mount, counts func(path string) bool) (sources []string) {
+	for _, m := range table {
+		if m.Root == "/" || !counts(m.Path) {
+			continue
+		}
+		for _, whole := range table {
+			if rest, ok := below(whole.Root, m.Root); ok && rest != "" && whole.Device == m.Device {
+				sources = append(sources, path.Join(whole.Path, rest))
+			}
+		}
+	}
+	// A directory may be bound to itself.
+	return slices.DeleteFunc(sources, func(dir string) bool { return MountAt(table, dir).Path == dir })
+}

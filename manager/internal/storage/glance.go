@@ -4,8 +4,10 @@ package storage
 
 import (
 	"context"
+	"errors"
 	"io"
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -20,8 +22,16 @@ type Reach struct{ depth, dirs, names, namesInDir int }
 // Near takes a few milliseconds, because a node repeats a glance as long as it runs.
 func Near() Reach { return Reach{depth: 8, dirs: 200, names: 5000, namesInDir: namesAtOnce} }
 
-// Far may take seconds, so it is only for a question that Near has left open.
-func Far() Reach { return Reach{depth: 64, dirs: 20_000, names: 100_000, namesInDir: 100_000} }
+// Nearest is a fifth of Near, for a tree that the node also reads whole now and then.
+func Nearest() Reach { return Reach{depth: 8, dirs: 40, names: 1000, namesInDir: namesAtOnce} }
+
+// Levels reads only the top of a tree.
+func Levels(depth int) Reach {
+	return Reach{depth: depth, dirs: 500, names: 10_000, namesInDir: namesAtOnce}
+}
+
+// Whole ends only with its context.
+func Whole() Reach { return Reach{math.MaxInt, math.MaxInt, math.MaxInt, math.MaxInt} }
 
 // Glance calls visit() for the entries below some directories, level by level. It opens no file, and follows no link
 // below the top. It skips what it can't read, and blocks if a disk hangs.
@@ -36,7 +46,7 @@ func Glance(ctx context.Context, dirs []string, visit func(path string, entry fs
 func Explore(ctx context.Context, dirs []string, reach Reach, visit func(path string, entry fs.DirEntry) (enter bool)) (isWhole bool) {
 	opened, seen := 0, 0
 	isWhole = true
-	for range reach.depth {
+	for level := 0; level < reach.depth && len(dirs) > 0; level++ {
 		var below []string
 		for _, dir := range dirs {
 			if opened == reach.dirs || seen >= reach.names || ctx.Err() != nil {
@@ -50,6 +60,9 @@ func Explore(ctx context.Context, dirs []string, reach Reach, visit func(path st
 				if !appdata.IsData(entry.Name()) || strings.Contains(entry.Name(), ".set-aside-") {
 					continue
 				}
+				if ctx.Err() != nil {
+					return false
+				}
 				path := filepath.Join(dir, entry.Name())
 				if visit(path, entry) && entry.IsDir() {
 					below = append(below, path)
@@ -61,16 +74,10 @@ func Explore(ctx context.Context, dirs []string, reach Reach, visit func(path st
 	return isWhole && len(dirs) == 0
 }
 
-// FirstEntries returns the entries of a small directory, and a part of a large one.
-func FirstEntries(dir string) []fs.DirEntry {
-	entries, _ := firstEntries(dir, namesAtOnce)
-	return entries
-}
-
 func firstEntries(dir string, limit int) (_ []fs.DirEntry, areAll bool) {
 	file, err := os.Open(dir + "/.") // the dot keeps it from opening a pipe or a device
 	if err != nil {
-		return nil, false
+		return nil, errors.Is(err, fs.ErrNotExist)
 	}
 	defer func() { _ = file.Close() }()
 	entries, err := file.ReadDir(limit)

@@ -35,6 +35,7 @@ type listing struct{ dpkgSuffix, rpmFlag string }
 var (
 	allFiles  = listing{".list", "--list"}
 	conffiles = listing{".conffiles", "--configfiles"}
+	byPackage = listing{".list", `--queryformat=[%{=NAME}\t%{FILENAMES}\n]`}
 )
 
 // WithConffiles returns those directories in which a package has conffiles. It blocks if a disk hangs.
@@ -53,7 +54,7 @@ func (p packages) having(ctx context.Context, l listing, dirs []string) []string
 		places = append(places, place{dir, filepath.Clean(dir) + "/"}, place{dir, disk.WithoutLinks(dir) + "/"})
 	}
 	found := map[string]bool{}
-	p.list(ctx, l, func(path []byte) {
+	p.list(ctx, l, func(_ string, path []byte) {
 		for _, in := range places {
 			if bytes.HasPrefix(path, []byte(in.prefix)) && !found[in.dir] {
 				info, err := os.Stat(string(path))
@@ -68,16 +69,21 @@ func (p packages) having(ctx context.Context, l listing, dirs []string) []string
 const rpmMax = 5 * time.Second
 
 // list calls visit() for each path that it can read. It keeps none, because the lists have megabytes, and all apps may search at once.
-func (p packages) list(ctx context.Context, l listing, visit func(path []byte)) {
-	scan := func(r io.Reader) {
+func (p packages) list(ctx context.Context, l listing, visit func(pkg string, path []byte)) {
+	scan := func(pkg string, r io.Reader) {
 		for lines := bufio.NewScanner(r); lines.Scan(); {
-			visit(lines.Bytes())
+			name, path, hasName := bytes.Cut(lines.Bytes(), []byte("\t"))
+			if hasName {
+				visit(string(name), path)
+			} else {
+				visit(pkg, lines.Bytes())
+			}
 		}
 	}
 	names, _ := filepath.Glob(filepath.Join(p.dpkgInfo, "*"+l.dpkgSuffix))
 	for _, name := range names {
 		if file, err := os.Open(name); err == nil {
-			scan(file)
+			scan(name, file)
 			_ = file.Close()
 		}
 	}
@@ -88,13 +94,15 @@ func (p packages) list(ctx context.Context, l listing, visit func(path []byte)) 
 	defer cancel()
 	rpm := exec.CommandContext(ctx, "rpm", "--query", "--all", l.rpmFlag)
 	if output, err := rpm.StdoutPipe(); err == nil && rpm.Start() == nil {
-		scan(output)
+		scan("", output)
 		_ = rpm.Wait() // a part of the list is better than none
 	}
 }
 
+var rpmDatabases = []string{"rpmdb.sqlite", "Packages", "Packages.db"}
+
 func hasRPMDatabase(dir string) bool {
-	return slices.ContainsFunc([]string{"rpmdb.sqlite", "Packages", "Packages.db"}, func(name string) bool {
+	return slices.ContainsFunc(rpmDatabases, func(name string) bool {
 		_, err := os.Stat(filepath.Join(dir, name))
 		return err == nil
 	})

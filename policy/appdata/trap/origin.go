@@ -23,13 +23,19 @@ func OriginOf(dir string, hasPackagedUnit bool, owner int) Origin {
 	switch {
 	case strings.HasPrefix(dir, "/etc/"):
 		return InEtc
-	case strings.HasPrefix(dir, "/var/") && !ofVolume.MatchString(dir) && (hasPackagedUnit || IsServiceUser(owner)):
+	case strings.HasPrefix(dir, "/var/") && !ofVolume.MatchString(dir) && (hasPackagedUnit || isServiceUser(owner)):
 		return ByPackage
 	}
 	return ByAdmin
 }
 
 var welcomePage = regexp.MustCompile(`<title>\s*(Welcome to nginx!|Apache2 \w+ Default Page|Welcome page<|Caddy works!)`)
+
+// IsWelcomePage reports whether a file is the page that the script of a web server's package installs. No package lists it.
+func IsWelcomePage(file string, content func() []byte) bool {
+	name := path.Base(file)
+	return strings.HasPrefix(name, "index.") && strings.HasSuffix(name, ".html") && welcomePage.Match(content())
+}
 
 // ofRun matches what PostgreSQL and MariaDB make anew, depending on how long they have run, and how they have stopped.
 var ofRun = regexp.MustCompile(`(^|/)(pg_internal\.init|postmaster\.opts|pg_stat/[^/]+|ib_buffer_pool|aria_log\.\d+|mysql_upgrade_info|\d+_(fsm|vm))$`)
@@ -42,9 +48,9 @@ const emptyDump = 96
 // Counts reports whether a file may tell one set of data from another. Its path is relative, and its content may be missing.
 func (o Origin) Counts(f File, content []byte) bool {
 	isUnpacked := o == InEtc && f.Changed.Nanosecond() == 0 // dpkg and rpm keep whole seconds, which no edit does
-	isWelcome := strings.HasPrefix(path.Base(f.Path), "index.") && welcomePage.Match(content)
+	isWelcome := IsWelcomePage(f.Path, func() []byte { return content })
 	isEmpty := f.Size == 0 || dump.MatchString(f.Path) && f.Size <= emptyDump
-	isMadeAnew := isScratchFile(f.Path) || ofRun.MatchString(f.Path)
+	isMadeAnew := IsScratchFile(f.Path) || ofRun.MatchString(f.Path)
 	return !isUnpacked && !isWelcome && !isEmpty && !isMadeAnew
 }
 

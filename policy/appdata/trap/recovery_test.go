@@ -87,7 +87,7 @@ func TestWhatFollowsADatabaseIsProtected(t *testing.T) {
 		{health: "rabbitmq-diagnostics -q check_virtual_hosts", alarm: "Write ping"},
 		{health: "rabbitmq-diagnostics ping"},
 	} {
-		a := App{Host: "a", Settings: Lines(c.settings), Before: [][]string{strings.Fields(c.before)}, Health: strings.Fields(c.health), Keys: Keys{Copies: true}}
+		a := App{Host: "a", Settings: Lines(c.settings), Before: [][]string{strings.Fields(c.before)}, Health: strings.Fields(c.health), Question: Question{Keys: Keys{Copies: true}}}
 		f := Judge(a)
 		says := func(got, want string) bool { return strings.Contains(got, want) && (got == "") == (want == "") }
 		if !says(f.Alarm(), c.alarm) || !says(strings.Join(f.Notes, "\n"), c.note) || len(f.Alarm()) > remarkMax {

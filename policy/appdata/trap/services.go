@@ -180,7 +180,7 @@ func mosquittoKeeps(s Settings) bool { return s.value("persistence") == "true" }
 
 // lacks reports whether a directory stays behind, and no other line says so.
 func (a App) lacks(dir string) bool {
-	return !a.Moves(dir) && !slices.ContainsFunc(a.State, func(p Place) bool { return p.Path == dir })
+	return !a.Moves(dir) && !slices.ContainsFunc(a.Places, func(p Place) bool { return p.Path == dir })
 }
 
 // versioned matches a name such as postgresql-16. For other services, such a number is that of a second instance.

@@ -1,116 +1,162 @@
 package trap
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/node"
 )
 
 var started = time.Date(2027, 1, 5, 12, 0, 0, 0, time.UTC)
 
-func TestAFileThatIsOpenForWritingIsState(t *testing.T) {
+// describe returns the places. A proven one ends with !.
+func describe(s *Sight) string {
+	var all []string
+	for _, p := range s.Places() {
+		if p.IsProven {
+			p.Path += "!"
+		}
+		all = append(all, p.Path)
+	}
+	return strings.Join(all, " ")
+}
+
+func TestAFileThatIsOpenForWritingIsAProof(t *testing.T) {
 	for file, want := range map[string]string{
-		"/var/lib/prometheus/metrics2/wal/00000003":               "/var/lib/prometheus",
-		"/var/spool/postfix/active/A1B2":                          "/var/spool/postfix",
-		"/srv/shop/shop.db":                                       "/srv/shop",
-		"/srv/shop/shop.db-wal":                                   "/srv/shop",
-		"/srv/shop/catalog":                                       "/srv/shop",
-		"/srv/blog/layout":                                        "/srv/blog",
-		"/srv/level/000003.log":                                   "/srv/level",
-		"/data/logs/orders-0/00000000000000000000.log":            "/data/logs/orders-0",
-		"/var/lib/containers/storage/volumes/web/_data/a/shop.db": "/var/lib/containers/storage/volumes/web/_data",
-		"/root/shop.db":                                           "/root/shop.db",
+		"/var/lib/prometheus/metrics2/wal/00000003":               "/var/lib/prometheus!",
+		"/var/spool/postfix/active/A1B2":                          "/var/spool/postfix!",
+		"/srv/shop/shop.db-wal":                                   "/srv/shop!",
+		"/srv/shop/catalog":                                       "/srv/shop!",
+		"/srv/level/000003.log":                                   "/srv/level!",
+		"/data/logs/orders-0/00000000000000000000.log":            "/data/logs/orders-0!",
+		"/var/lib/containers/storage/volumes/web/_data/a/shop.db": "/var/lib/containers/storage/volumes/web/_data!",
+		"/root/shop.db":                                           "/root/shop.db!",
+		"/home/alice/shop.db":                                     "/home/alice/shop.db!",
+		"/srv/cache-api/shop.db":                                  "/srv/cache-api!",
+		"/srv/shop/run/shop.db":                                   "/srv/shop/run!",
+		"/srv/shop/access.db":                                     "/srv/shop!",
 
-		"/home/alice/shop.db":    "/home/alice/shop.db",
-		"/srv/cache-api/shop.db": "/srv/cache-api",
-		"/srv/shop/run/shop.db":  "/srv/shop/run",
-		"/srv/shop/access.db":    "/srv/shop",
-
-		"/srv/shop/error.txt":                "",
-		"/srv/shop/gc.log.0.current":         "",
-		"/srv/shop/access-2027-01-05.json":   "",
-		"/srv/shop/smtp_cache.db":            "",
-		"/var/log/nginx/access.log":          "",
-		"/srv/site/logs/today":               "",
-		"/srv/site/access_log":               "",
-		"/srv/shop/shop.log.1":               "",
-		"/srv/shop/shop.log.2027-01-05":      "",
-		"/srv/shop/20270105.log":             "",
-		"/srv/shop/nohup.out":                "",
-		"/srv/shop/shop.pid":                 "",
-		"/srv/shop/LOCK":                     "",
-		"/srv/shop/.cache/thumbs.db":         "",
-		"/srv/shop/proxy_cache/a/1f":         "",
-		"/var/cache/squid/swap.state":        "",
-		"/var/lib/nginx/body/0000000001":     "",
-		"/var/lib/containers/storage/db.sql": "",
-		"/run/shop/state":                    "",
-		"/tmp/shop.db":                       "",
-		"/var/tmp/shop.db":                   "",
+		"/srv/shop/error.txt":           "/srv/shop",
+		"/srv/shop/smtp_cache.db":       "/srv/shop",
+		"/srv/site/logs/today":          "/srv/site/logs",
+		"/srv/shop/shop.log.2027-01-05": "/srv/shop",
+		"/srv/shop/shop.pid":            "/srv/shop",
+		"/srv/shop/LOCK":                "/srv/shop",
 	} {
-		if got := strings.Join(Sight{Open: []File{{Path: file}}}.State(), " "); got != want {
+		var s Sight
+		s.AddOpen(nil, File{Path: file})
+		if got := describe(&s); got != want {
 			t.Errorf("%s: got %q, want %q", file, got, want)
 		}
 	}
 }
 
-// A file is a day older than the start. With ~ it is an hour older, and with + it has changed an hour after the start.
-func TestInstalledFilesAreNoState(t *testing.T) {
+func TestOnlyTheStandardPlacesNeverCount(t *testing.T) {
+	for file, want := range map[string]bool{
+		"/var/log/nginx/access.log": true, "/var/cache/squid/swap.state": true, "/var/lib/nginx/body/1": true, "/run/shop/state": true,
+		"/tmp/shop.db": true, "/var/tmp/shop.db": true, "/var/lib/containers/storage/db.sql": true,
+		"/home/alice/.cache": true, "/home/alice/.bash_history": true, "/var/lib/git/.ssh": true,
+
+		"/": false, "/srv/shop/cache": false, "/srv/shop/orders.log": false, "/srv/shop/backups": false, "/home/alice/.state.json": false,
+		"/var/lib/containers/storage/volumes/web": false, "/var/lib/containers/storage/volumes/web/_data/a": false,
+	} {
+		if NeverCounts(file) != want {
+			t.Errorf("%s: want %v", file, want)
+		}
+	}
+}
+
+// A file is a day old. With + it has changed while the app ran, with * it was made then, and with ^ it is another user's.
+func TestAPlaceIsAWholeDirectory(t *testing.T) {
+	const user = 33
 	for name, c := range map[string]struct {
 		dir   string
 		claim Claim
 		files string
 		want  string
 	}{
-		"a user's files":            {"/var/lib/shop", Owned, "orders/1", "/var/lib/shop"},
-		"a Maildir":                 {"/home/shop", Owned, ".profile Maildir/cur/17.a:2,S", "/home/shop/Maildir"},
-		"certificates in a home":    {"/var/lib/caddy", Owned, ".local/share/caddy/a.json", "/var/lib/caddy"},
-		"an empty home":             {"/home/shop", Owned, ".profile .bashrc+", ""},
-		"an installed program":      {"/opt/shop", Owned, "shop.py logo.png VERSION shop.conf+", ""},
-		"uploads beside a program":  {"/opt/shop", Owned, "shop.py logo.png uploads/1.png~", "/opt/shop/uploads"},
-		"only settings":             {"/srv/shop", Owned, "config.json shop.yaml+", ""},
-		"only scratch":              {"/var/lib/shop", Owned, "shop.log+ shop.pid+ cache/1+", ""},
-		"files that it only reads":  {"/srv/www", Used, "photo.jpg list.csv~", ""},
-		"a file that it writes":     {"/srv/shop", Used, "shop.sh count+", "/srv/shop"},
-		"a closed database":         {"/srv/shop", Used, "shop.sh db/shop.sqlite", "/srv/shop/db"},
-		"new assets":                {"/srv/shop", Used, "shop.py static/logo.png+ requirements.txt+", ""},
-		"uploads among the assets":  {"/srv/shop", Used, "shop.py public/uploads/1.png+", "/srv/shop/public"},
-		"state in YAML":             {"/var/lib/shop", Owned, "orders.yaml+", "/var/lib/shop"},
-		"hidden state":              {"/var/lib/shop", Owned, ".state.json+", "/var/lib/shop"},
-		"state beside a page":       {"/var/lib/shop", Owned, "index.html+ orders.json+", "/var/lib/shop"},
-		"a deployment":              {"/srv/shop", Used, "shop.py+ logo.png+", ""},
-		"a database in a deploy":    {"/srv/shop", Used, "shop.py+ shop.db+", "/srv/shop"},
-		"what the unit declares":    {"/var/lib/shop", Declared, "keys/id.key", "/var/lib/shop"},
-		"only its lock":             {"/var/lib/shop", Declared, "shop.lock", ""},
-		"beside the named data":     {"/var/lib/git", Owned, "data/repos/1", "/var/lib/git/data/repos"},
-		"right above the named one": {"/var/lib/git", Owned, "git.db", "/var/lib/git"},
+		"no name is left out":         {"/srv/shop", Owned, "config.xml", "/srv/shop"},
+		"nor is a page":               {"/srv/shop", Owned, "public/start.html", "/srv/shop"},
+		"a part of a service's":       {"/var/lib/dokuwiki/data", Owned, "pages/start.txt", "/var/lib/dokuwiki"},
+		"a home":                      {"/home/alice", Owned, ".config/syncthing/index.db/1 .config/syncthing/key.pem Sync/a/b .local/state/x/1", "/home/alice/.config/syncthing /home/alice/.local/state/x /home/alice/Sync"},
+		"a loose file in a home":      {"/home/deploy", Owned, "notes.tar.gz*", "/home/deploy/notes.tar.gz"},
+		"one in the system's":         {"/var/lib/misc", Owned, "leases", "/var/lib/misc/leases"},
+		"a single site":               {"/var/www", Owned, "index.php site/1", "/var/www"},
+		"files of another user":       {"/srv/shop", Owned, "a^", ""},
+		"what the unit declares":      {"/var/lib/shop", Declared, "keys/id.key^", "/var/lib/shop"},
+		"files that it only reads":    {"/srv/www", Used, "photo.jpg", ""},
+		"a file that it writes":       {"/srv/shop", Used, "shop.sh sub/settings.json+", "/srv/shop"},
+		"beside the named data":       {"/var/lib/git", Owned, "data/repos/1", "/var/lib/git/data/repos"},
+		"right above the named one":   {"/var/lib/git", Owned, "keys", "/var/lib/git"},
+		"beside another app":          {"/srv/sites", Owned, "shop/a/1", "/srv/sites/shop"},
+		"right above another app":     {"/srv/sites", Owned, "list", "/srv/sites/list"},
+		"a database that rests":       {"/srv/shop", Used, "db/shop.sqlite", "/srv/shop"},
+		"a database that has changed": {"/srv/shop", Owned, "a b c d db/shop.sqlite+", "/srv/shop!"},
+		"a saved copy of one":         {"/srv/shop", Owned, "before-upgrade.sqlite*", "/srv/shop"},
 	} {
-		tree := Tree{Dir: c.dir, Claim: c.claim}
+		s := Sight{Since: started, Users: []int{user}, Own: []string{"/var/lib/git/data/lfs"}, Other: []string{"/srv/sites/wiki"}}
 		for file := range strings.FieldsSeq(c.files) {
-			age := map[byte]time.Duration{'+': 25 * time.Hour, '~': 23 * time.Hour}[file[len(file)-1]] - 24*time.Hour
-			tree.Files = append(tree.Files, File{Path: c.dir + "/" + strings.TrimRight(file, "+~"), Mode: 0o644, Changed: started.Add(age)})
+			old, now := started.Add(-24*time.Hour), started.Add(time.Hour)
+			f := File{Path: c.dir + "/" + strings.TrimRight(file, "+*^"), Owner: user, Changed: old, Born: old}
+			switch file[len(file)-1] {
+			case '+':
+				f.Changed = now
+			case '*':
+				f.Changed, f.Born = now, now
+			case '^':
+				f.Owner = 0
+			}
+			s.Add(Tree{c.dir, c.claim}, f)
 		}
-		sight := Sight{Trees: []Tree{tree}, Since: started, Named: []string{"/var/lib/git/data/lfs"}}
-		if got := strings.Join(sight.State(), " "); got != c.want {
+		if got := describe(&s); got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}
 }
 
 func TestTheAdviceHasTheWholeLine(t *testing.T) {
-	keys := Keys{Data: []config.Storage{"/etc/shop", "/srv/shop/uploads"}, Copies: true}
-	if got := keys.advise([]Place{{Path: "/srv/shop"}}); !strings.Contains(got, "Give the app: data: [/etc/shop, /srv/shop]. ") {
-		t.Errorf("got %q", got)
+	shop := Place{Path: "/srv/shop", Files: []string{"/srv/shop/a/1", "/srv/shop/b"}, Count: 7, Size: 2e6}
+	for want, q := range map[string]Question{
+		"/srv/shop (2.0 MB: a/1, b and 5 more)":                              {Places: []Place{shop}},
+		"list can be incomplete":                                             {Places: []Place{shop}},
+		"Give the app: data: [/etc/shop, /srv/shop]. ":                       {Places: []Place{shop}, Keys: Keys{Data: []config.Storage{"/etc/shop", "/srv/shop/uploads"}, Copies: true}},
+		`data: ["/srv/my shop"] and copy_every: 10s`:                         {Places: []Place{{Path: "/srv/my shop"}}},
+		"To keep /root/shop.db, move that":                                   {Places: []Place{{Path: "/root/shop.db", IsFile: true}}},
+		"disposable: [/srv/shop]. If all may be lost, also write data: none": {Places: []Place{shop}, Keys: Keys{OwesAnswer: true}},
+	} {
+		if got := q.Text(); !strings.Contains(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
 	}
-	if got := (Keys{}).advise([]Place{{Path: "/srv/my shop"}}); !strings.Contains(got, `data: ["/srv/my shop"] and copy_every: 10s`) {
-		t.Errorf("got %q", got)
-	}
-	if got := (Keys{}).advise([]Place{{"/root/shop.db", true}}); !strings.Contains(got, "Move /root/shop.db into a directory") {
-		t.Errorf("got %q", got)
+}
+
+// The app has run on a, and has then made new files on b.
+func TestTheAdviceNeverKeepsTheNewerFiles(t *testing.T) {
+	places := []Place{{Path: "/srv/shop"}}
+	recorded := policy.Unfiled{{Node: "a", Dir: "/srv/shop"}, {Node: "b", Dir: "/srv/shop"}}
+	for name, c := range map[string]struct {
+		self              node.Name
+		recorded          policy.Unfiled
+		hasFiles, isKnown bool
+		want              string
+		offersData        bool
+	}{
+		"on b":                    {"b", recorded, true, true, "a has the older files", false},
+		"on b, while a is down":   {"b", recorded, false, false, "a has the older files", false},
+		"before b has recorded":   {"b", recorded[:1], true, true, "a has the older files", false},
+		"a has moved them away":   {"b", recorded, false, true, "Give the app", true},
+		"back on a":               {"a", recorded, true, true, "b has newer files", true},
+		"the record does not say": {"b", recorded[1:], true, true, "a has files there too", true},
+	} {
+		has := func(node.Name) (bool, bool) { return c.hasFiles, c.isKnown }
+		cure := Question{App: "shop", Places: places, Rivals: RivalsOf(c.self, places, c.recorded, []node.Name{"a", "b"}, has)}.Cure()
+		if !strings.HasPrefix(cure, c.want) || strings.Contains(cure, "data: [") != c.offersData {
+			t.Errorf("%s: got %q", name, cure)
+		}
 	}
 }
 
@@ -148,25 +194,8 @@ func TestMnesiaIsBoundToTheNodeInItsSchema(t *testing.T) {
 		{"w\x0dnonode@nohostj", "", false},
 	} {
 		f := Judge(App{Host: "a", Settings: Lines(c.settings), Mnesia: map[string][]byte{"/srv/store": []byte(c.schema)}})
-		if strings.Contains(f.Remark(), "store@a,") != c.isBound || slices.Contains(f.Stranded, "/srv/store") != c.isBound {
-			t.Errorf("%q with %q: got %q", c.schema, c.settings, f)
-		}
-	}
-}
-
-// BenchmarkStateOfALargeTree has uploads, and a deployment of as many programs.
-func BenchmarkStateOfALargeTree(b *testing.B) {
-	since := time.Unix(1e9, 0)
-	tree := Tree{Dir: "/srv/shop"}
-	for i := range 50_000 {
-		tree.Files = append(tree.Files, File{Path: fmt.Sprintf("/srv/shop/uploads/%02x/%d.pdf", i%256, i), Mode: 0o600, Changed: since.Add(time.Hour)})
-	}
-	for i := range 50_000 {
-		tree.Files = append(tree.Files, File{Path: fmt.Sprint("/srv/shop/src/", i, ".php"), Mode: 0o600, Changed: since.Add(time.Second)})
-	}
-	for b.Loop() {
-		if state := (Sight{Trees: []Tree{tree}, Since: since}).State(); !slices.Equal(state, []string{"/srv/shop/uploads"}) {
-			b.Fatal(state)
+		if strings.Contains(f.Remark().Text, "store@a,") != c.isBound || slices.Contains(f.Stranded, "/srv/store") != c.isBound {
+			t.Errorf("%q with %q: got %q", c.schema, c.settings, f.Empty)
 		}
 	}
 }

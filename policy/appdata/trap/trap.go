@@ -1,11 +1,13 @@
 // Package trap (not for users) says what would go wrong when an app moves, although its start succeeds: a standby would not find its data,
-// or the service keeps its latest writes in memory. Begin with Judge. Sight finds the state of any app, and services.go
+// or the service keeps its latest writes in memory. Begin with Judge. Sight collects the files of any app, and services.go
 // has what no look can show.
 package trap
 
 import (
 	"fmt"
 	"slices"
+
+	"github.com/regent/regent/policy/trouble"
 )
 
 // App is what one machine knows about an app that may move.
@@ -17,10 +19,9 @@ type App struct {
 	Commands, Before [][]string // of a unit: ExecStart and ExecStartPre
 	Health           []string   // the command of its health check
 
-	Dirs   []string          // the directories near the top of the app's data for which MayNameHost is true
-	Mnesia map[string][]byte // the beginning of each file Schema there, by its directory
-	State  []Place           // outside the data, on this machine
-	Keys   Keys
+	Dirs     []string          // the directories near the top of the app's data for which MayNameHost is true
+	Mnesia   map[string][]byte // the beginning of each file Schema there, by its directory
+	Question                   // about the files outside the data, on this machine
 
 	Moves  func(file string) bool // the keys data, mount or disposable cover the file
 	Copies func(file string) bool // regent copies the file to the standbys
@@ -28,8 +29,9 @@ type App struct {
 
 // Findings are the results for one app. Each sentence has the cause, and after the first full stop the cure.
 type Findings struct {
-	Empty    []string // why the app would start on a standby without its data
-	Stranded []string // the directories with that data
+	Question Question // without Places if nothing would stay behind
+	Empty    []string // why else the app would start on a standby without its data
+	Stranded []string // the directories with proven state
 	Alarms   []string // what would do harm in a recovery or after a failover; they fail the check
 	Notes    []string // what only "regent apply" says
 }
@@ -37,15 +39,22 @@ type Findings struct {
 // remarkMax is how many bytes of a remark reach the other nodes.
 const remarkMax = 512
 
-// Remark returns the first reason why the app would start empty, or "".
-func (f Findings) Remark() string {
+// Remark returns the first reason why the app would start without some files. It has no Text if there is none.
+func (f Findings) Remark() (t trouble.Trouble) {
+	q := f.Question
 	switch {
-	case len(f.Empty) == 0:
-		return ""
-	case len(f.Empty[0]) > remarkMax:
-		return "it would start on another machine without its data. To see why, run: regent apply --dry-run"
+	case q.IsProven(), len(q.Places) > 0 && len(f.Empty) == 0:
+		t = trouble.Trouble{Text: q.Cause(), Advice: q.Cure()}
+	case len(f.Empty) > 0:
+		t = trouble.Quoting(trouble.Storage, f.Empty[0])
 	}
-	return f.Empty[0]
+	if len(t.Sentence()) > remarkMax {
+		t.Advice = "To see what to do, run: regent apply --dry-run"
+	}
+	if len(t.Sentence()) > remarkMax {
+		t.Text = "it would start on another machine without some of its files"
+	}
+	return t
 }
 
 // Alarm returns the first alarm, or "".
@@ -58,11 +67,11 @@ func (f Findings) Alarm() string {
 
 // Judge returns the traps that are not cured.
 func Judge(a App) (f Findings) {
-	if len(a.State) > 0 {
-		f.Empty = append(f.Empty, a.Keys.advise(a.State))
-	}
-	for _, p := range a.State {
-		f.Stranded = append(f.Stranded, p.Path)
+	f.Question = a.Question
+	for _, p := range a.Places {
+		if p.IsProven {
+			f.Stranded = append(f.Stranded, p.Path)
+		}
 	}
 	var traps []trap
 	for _, t := range slices.Concat(a.Service.traps, trapsOfAnyApp, postgresTraps) {

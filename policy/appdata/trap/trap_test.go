@@ -100,7 +100,7 @@ func TestOnlyTheNameOfANodeIsSureToBeOfItsHost(t *testing.T) {
 			a.Dirs = []string{"/data/" + c.dir}
 		}
 		f, got := Judge(a), ""
-		if strings.Contains(f.Remark(), c.dir) {
+		if strings.Contains(f.Remark().Sentence(), c.dir) {
 			got = empty
 		} else if len(f.Notes) > 0 {
 			got = note
@@ -113,7 +113,7 @@ func TestOnlyTheNameOfANodeIsSureToBeOfItsHost(t *testing.T) {
 
 func TestRabbitMQGetsOneLine(t *testing.T) {
 	f := Judge(App{Service: Find("rabbitmq-server.service"), Host: "a", Dirs: []string{"/var/lib/rabbitmq/mnesia/rabbit@a"}})
-	if len(f.Empty) != 1 || len(f.Notes) > 0 || !strings.Contains(f.Remark(), "NODENAME") {
+	if len(f.Empty) != 1 || len(f.Notes) > 0 || !strings.Contains(f.Remark().Sentence(), "NODENAME") {
 		t.Errorf("got %q", f)
 	}
 }

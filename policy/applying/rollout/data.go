@@ -3,6 +3,7 @@ package rollout
 // Would a change lose data?
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -19,10 +20,28 @@ func (p *planner) refuseAsNodesDo() {
 		for _, app := range slices.Sorted(maps.Keys(n.Refusals)) {
 			for _, text := range n.Refusals[app] {
 				alike := p.where(func(o Node) bool { return slices.Contains(o.Refusals[app], text) })
-				cause, wayOut, _ := strings.Cut(text, ". ")
-				p.refuse(wayOut, "%s on %s: %s", app, join(alike), cause)
+				sentences, places, _ := strings.Cut(text, "\n")
+				cause, wayOut, _ := strings.Cut(sentences, ". ")
+				r := Refusal{Cause: fmt.Sprintf("%s on %s: %s", app, join(alike), cause), Hint: wayOut}
+				if places != "" {
+					r.List = fmt.Sprintf("%s has files on %s that its keys don't name:\n%s", app, join(alike), places)
+				}
+				p.refusals = appendNew(p.refusals, r)
 			}
 		}
+	}
+}
+
+// refuseUnanswered asks where the data of a new unit is, unless a node's refusal has named some places already.
+func (p *planner) refuseUnanswered() {
+	for _, app := range collect(p.nodes, func(n Node) []policy.App { return slices.Collect(maps.Keys(n.Unanswered)) }) {
+		isAsked := slices.ContainsFunc(p.nodes, func(n Node) bool { return len(n.Refusals[app]) > 0 })
+		if isAsked || p.status(app).Epoch > 0 { // a node that has just booted does not know yet that the app has run
+			continue
+		}
+		first := slices.IndexFunc(p.nodes, func(n Node) bool { return n.Unanswered[app] != "" })
+		cause, wayOut, _ := strings.Cut(p.nodes[first].Unanswered[app], ". ")
+		p.refuse(wayOut, "%s %s", app, cause)
 	}
 }
 

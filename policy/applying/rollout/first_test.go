@@ -51,7 +51,7 @@ func TestTheNodesThatRefuseForOneCauseShareALine(t *testing.T) {
 	nodes := s.nodes(t)
 	nodes[0].Refuse("web", "it has state. Name it")
 	nodes[2].Refuse("web", "it has state. Name it")
-	if _, got := Decide(&s.doc, nodes); len(got) != 1 || got[0] != (Refusal{"web on a@h, c@h: it has state", "Name it"}) {
+	if _, got := Decide(&s.doc, nodes); len(got) != 1 || got[0] != (Refusal{Cause: "web on a@h, c@h: it has state", Hint: "Name it"}) {
 		t.Errorf("got %q", got)
 	}
 }

@@ -68,7 +68,10 @@ type Move struct {
 }
 
 // Refusal says why nothing may change.
-type Refusal struct{ Cause, Hint string }
+type Refusal struct {
+	Cause, Hint string
+	List        string // a heading, and one line for each thing that the Hint is about; may be empty
+}
 
 // Empty reports whether the plan has no step.
 func (p Plan) Empty() bool {
@@ -99,7 +102,7 @@ type planner struct {
 // Decide returns the plan, or why there is none. It needs at least one node.
 func Decide(doc *status.Document, nodes []Node) (Plan, []Refusal) {
 	p := planner{doc: doc, nodes: nodes, obstacles: map[policy.App]string{}}
-	for _, step := range []func(){p.compareSpecs, p.compareSettings, p.refuseAsNodesDo, p.refuseLosses, p.planStops, p.planReloads, p.planStarts, p.planFirstData, p.planMoves, p.findTies, p.noteNodes, p.noteBehind} {
+	for _, step := range []func(){p.compareSpecs, p.compareSettings, p.refuseAsNodesDo, p.refuseUnanswered, p.refuseLosses, p.planStops, p.planReloads, p.planStarts, p.planFirstData, p.planMoves, p.findTies, p.noteNodes, p.noteBehind} {
 		if step(); len(p.refusals) > 0 {
 			return Plan{Contests: p.Contests}, p.refusals
 		}
@@ -108,7 +111,7 @@ func Decide(doc *status.Document, nodes []Node) (Plan, []Refusal) {
 }
 
 func (p *planner) refuse(hint, format string, args ...any) {
-	p.refusals = appendNew(p.refusals, Refusal{fmt.Sprintf(format, args...), hint})
+	p.refusals = appendNew(p.refusals, Refusal{Cause: fmt.Sprintf(format, args...), Hint: hint})
 }
 
 func (p *planner) effect(format string, args ...any) {

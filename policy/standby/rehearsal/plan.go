@@ -56,6 +56,8 @@ func Refusal(d *status.Document, a *status.App, on node.Name) string {
 	switch {
 	case on == a.Node:
 		return fmt.Sprintf("%s runs on %s, so that node is no standby", a.Name, on)
+	case a.StrandedUnproven: // with a proof, each standby says what it lacks
+		return fmt.Sprintf("%s can't be moved, because %s would stay behind. See: regent status --check", a.Name, status.Join(a.Stranded, ", "))
 	case len(Standbys(a)) == 0:
 		return fmt.Sprintf("%s has no standby. Add a node to its list", a.Name)
 	}

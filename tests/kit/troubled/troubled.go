@@ -207,6 +207,7 @@ var examples = map[trouble.Kind]func(cluster){
 	trouble.Trap:         remark(trouble.Trap),
 	trouble.Escapes:      remark(trouble.Escapes),
 	trouble.Storage:      remark(trouble.Storage),
+	trouble.LeftBehind:   remark(trouble.LeftBehind),
 	trouble.Timer:        remark(trouble.Timer),
 	trouble.VoterAddress: remark(trouble.VoterAddress),
 

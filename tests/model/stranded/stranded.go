@@ -3,6 +3,8 @@
 // Node n1 owns the app, looks at it now and then, and once more after its end. It may be lost at any moment. Node n2 wants
 // the app. Its copy of the record may be old. Both nodes change the record by compare-and-set.
 //
+// If the files are only a question, n2 may start the app when n1 is lost, and must not wait for ever then.
+//
 // If the app follows the head of a group, n2 first claims that head. This claim does not compare the app's record.
 package stranded
 
@@ -13,18 +15,21 @@ type Flaw string
 
 // The flaws that the model must detect.
 const (
-	NoLastLook     Flaw = "the owner does not look after the app's end"
-	ReleasesSilent Flaw = "the release lacks what the owner has found"
-	GivesUpLost    Flaw = "a standby starts the app when the holder is lost"
-	WritesBlindly  Flaw = "a standby claims the app by an old record"
-	FollowsHead    Flaw = "the owner of a head claims a follower whatever its record says"
-	KeepsHead      Flaw = "a node keeps a head whose follower it may not claim"
+	NoLastLook      Flaw = "the owner does not look after the app's end"
+	ReleasesSilent  Flaw = "the release lacks what the owner has found"
+	GivesUpLost     Flaw = "a standby starts the app when the holder is lost"
+	WritesBlindly   Flaw = "a standby claims the app by an old record"
+	FollowsHead     Flaw = "the owner of a head claims a follower whatever its record says"
+	KeepsHead       Flaw = "a node keeps a head whose follower it may not claim"
+	HeedsNoQuestion Flaw = "a standby takes the app from a holder that is up, because its files are only a question"
+	AwaitsQuestion  Flaw = "a standby waits for a lost holder whose files are only a question"
 )
 
 // Model is the protocol, with at most one flaw.
 type Model struct {
-	Flaw    Flaw
-	Follows bool // the app is a follower in a group
+	Flaw       Flaw
+	Follows    bool // the app is a follower in a group
+	IsQuestion bool // nothing proves that the app needs the files
 }
 
 type record struct{ released, stranded bool }
@@ -50,6 +55,9 @@ func (m *Model) Next(s *State, steps *model.Steps[State]) {
 	if s.starts {
 		return
 	}
+	if !s.lost {
+		steps.Add(s, false, "n1 is lost").lost = true
+	}
 	if !s.lost && !s.record.released {
 		m.owner(s, steps)
 	}
@@ -57,7 +65,11 @@ func (m *Model) Next(s *State, steps *model.Steps[State]) {
 		steps.Add(s, true, "n2 reads the record").known = s.record
 	}
 	isFree := s.known.released || s.lost
-	waits := s.known.stranded && !(s.lost && m.Flaw == GivesUpLost)
+	givesUp := s.lost && m.Flaw == GivesUpLost
+	if m.IsQuestion {
+		givesUp = s.lost && m.Flaw != AwaitsQuestion || m.Flaw == HeedsNoQuestion
+	}
+	waits := s.known.stranded && !givesUp
 	if s.ownsHead && m.Flaw == FollowsHead {
 		waits = false
 	}
@@ -73,7 +85,6 @@ func (m *Model) Next(s *State, steps *model.Steps[State]) {
 }
 
 func (m *Model) owner(s *State, steps *model.Steps[State]) {
-	steps.Add(s, false, "n1 is lost").lost = true
 	if s.found && !s.record.stranded && !s.ended {
 		steps.Add(s, true, "n1 writes that it has state").record.stranded = true
 	}
@@ -97,7 +108,10 @@ func (m *Model) owner(s *State, steps *model.Steps[State]) {
 }
 
 // Broken implements model.System. State that is younger than the last write of a lost node has no protection.
-func (*Model) Broken(s *State) string {
+func (m *Model) Broken(s *State) string {
+	if m.IsQuestion && s.lost {
+		return ""
+	}
 	if s.starts && (s.record.stranded || s.hasState && s.record.released) {
 		return "the app has moved away from its state"
 	}
@@ -105,6 +119,9 @@ func (*Model) Broken(s *State) string {
 }
 
 // Settled implements model.System.
-func (*Model) Settled(s *State) bool {
+func (m *Model) Settled(s *State) bool {
+	if m.IsQuestion && s.lost {
+		return s.starts
+	}
 	return s.starts || s.record.stranded && !s.ownsHead && (s.lost || s.record.released)
 }

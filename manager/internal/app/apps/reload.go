@@ -71,7 +71,8 @@ type Reloader struct {
 	notes   unitNotes
 	escapes map[policy.App]string // the remarks of remarkEscape
 
-	watched sync.Map // policy.App → *watched
+	watched  sync.Map // policy.App → *watched
+	userDirs workload.UserDirs
 
 	printing sync.Mutex
 	printer  config.Printer

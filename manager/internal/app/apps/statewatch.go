@@ -12,6 +12,7 @@ import (
 	"github.com/regent/regent/manager/internal/app/run"
 	"github.com/regent/regent/manager/internal/app/workload"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/appdata/trap"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/machine"
 )
@@ -29,19 +30,29 @@ type watched struct {
 	started  config.App // its settings at the start
 	instance *run.Instance
 
-	mu     sync.Mutex // held during a whole look, so that the results arrive in their order
-	traces workload.Traces
+	mu       sync.Mutex // held during a whole look, so that the results arrive in their order
+	traces   workload.Traces
+	hasProof bool      // as the state machine has heard last
+	wholeDue time.Time // of the next look that reads all of the app's trees
 }
+
+// restPerName is the time between two whole looks, for each name that they read. So a small tree is read whole
+// each time, and a large one costs no more.
+const restPerName = 4 * time.Millisecond
 
 // WatchState is workload.Host.WatchState.
 func (r *Reloader) WatchState(app workload.Definition, i *run.Instance) (end func()) {
 	if !workload.Of(app).MayHaveState() {
-		if r.Runners.Copies.Steering(app.Name).Stranded.Node != "" {
-			r.Agent.Post(machine.StateFound{App: app.Name})
+		if known := r.Runners.Copies.Steering(app.Name); known.Stranded.Node != "" || len(known.Unfiled) > 0 {
+			r.Agent.Post(machine.StateFound{App: app.Name, Filed: []string{"/"}})
 		}
 		return nil
 	}
 	w := &watched{started: app.App, instance: i, traces: r.earlierTraces(app.Name)}
+	if len(w.traces.Found) == 0 { // the app may come back to files that it has left here
+		w.traces.Found = r.Runners.Copies.Steering(app.Name).Unfiled.On(r.Roster.Self)
+	}
+	w.hasProof = !w.traces.Since.IsZero()
 	if w.traces.Since.IsZero() {
 		w.traces.Since = time.Now().Add(-time.Second / 10) // the kernel dates files by a coarse clock
 	}
@@ -50,7 +61,7 @@ func (r *Reloader) WatchState(app workload.Definition, i *run.Instance) (end fun
 	return sync.OnceFunc(func() {
 		cancel()
 		if async.Closed(i.Started()) && i.Killed() == nil && app.Compose == "" { // it may have written its state only now
-			async.ReceiveWithin(context.Background(), async.Go(func() { r.remarkStorageOf(w) }), lastLookMax)
+			async.ReceiveWithin(context.Background(), async.Go(func() { r.remarkStorageOf(w, workload.WholeTrees) }), lastLookMax)
 		}
 	})
 }
@@ -58,8 +69,21 @@ func (r *Reloader) WatchState(app workload.Definition, i *run.Instance) (end fun
 // earlierTraces returns what the app's record remembers. A file need not be open at each look, or in each instance.
 func (r *Reloader) earlierTraces(app policy.App) workload.Traces {
 	t := workload.Traces{Thorough: true}
-	if known := r.Runners.Copies.Steering(app).Stranded; known.Node == r.Roster.Self && !known.Accepted {
-		t.Found, t.Since = known.Dirs, known.Since.UTC()
+	known, self := r.Runners.Copies.Steering(app), r.Roster.Self
+	if known.Stranded.Accepted {
+		return t
+	}
+	if known.RanLast == self || known.Stranded.Node == self {
+		t.Found = known.Unfiled.On(self)
+	}
+	if known.Stranded.Node != self {
+		return t
+	}
+	t.Since = known.Stranded.Since.UTC()
+	if len(t.Found) == 0 { // version 0.7.0 has written the record, and has not told a proof from a guess
+		for _, dir := range known.Stranded.Dirs {
+			t.Found = append(t.Found, policy.Place{Node: self, Dir: dir})
+		}
 	}
 	return t
 }
@@ -71,14 +95,14 @@ func (r *Reloader) follow(ctx context.Context, w *watched) {
 	}
 	r.watched.Store(w.started.Name, w)
 	defer r.watched.CompareAndDelete(w.started.Name, w)
-	if len(w.known()) > 0 { // the start may follow a cure, and a move may wait for that news
-		r.remarkStorageOf(w)
+	if known := r.Runners.Copies.Steering(w.started.Name); len(w.known().Found) > 0 || known.Stranded.Node != "" {
+		r.remarkStorageOf(w, workload.Glance) // the start may follow a cure, and a move may wait for that news
 	}
 	for _, pause := range firstLooks {
 		if !async.Sleep(ctx, pause) {
 			return
 		}
-		r.remarkStorageOf(w)
+		r.remarkStorageOf(w, workload.Glance)
 	}
 	for w.started.Compose == "" && async.Sleep(ctx, async.UntilBeat(openFilesEvery)) {
 		used := r.Agent.Config()
@@ -88,21 +112,23 @@ func (r *Reloader) follow(ctx context.Context, w *watched) {
 		}
 		now := workload.Of(r.Runners.routine(used, *app))
 		if now.HasOpenState(now.ProcessesOf(w.instance), w.known()) {
-			r.remarkStorageOf(w)
+			r.remarkStorageOf(w, workload.Glance)
 		}
 	}
 }
 
-func (w *watched) known() []string {
+func (w *watched) known() workload.Traces {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.traces.Found
+	return w.traces
 }
 
-func (r *Reloader) remarkStorageOf(w *watched) {
+func (r *Reloader) remarkStorageOf(w *watched, depth workload.Depth) {
 	used := r.Agent.Config()
 	if app, ok := used.App(w.started.Name); ok {
-		r.remarkInstance(used, r.Runners.routine(used, *app), w)
+		def := r.Runners.routine(used, *app)
+		def.Depth = depth
+		r.remarkInstance(used, def, w)
 	}
 }
 
@@ -117,18 +143,31 @@ func (r *Reloader) lookAtInstance(app workload.Definition, w *watched) (_ storag
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.update(app)
-	found, ok := r.judgeStorage(app, w.traces)
+	if time.Now().After(w.wholeDue) {
+		app.Depth = max(app.Depth, workload.WholeTrees)
+	}
+	traces := w.traces
+	traces.NamesRead = new(0)
+	found, ok := r.judgeStorage(app, traces)
+	if app.Depth > workload.Glance {
+		w.wholeDue = time.Now().Add(time.Duration(*traces.NamesRead) * restPerName)
+	}
 	switch {
 	case !ok:
 		return storageVerdict{}, false
 	case len(found.stranded) > 0:
 	case !slices.Equal(app.Data, w.started.Data): // new directories in "data" protect nothing until a start has stamped them
 		return found, true
+	case len(found.places) > 0 && !w.hasProof: // a question takes nothing back
 	case w.instance.Ending().Err() != nil || async.Closed(w.instance.Gone()): // it has closed its files, and may have lost its disk
 		return storageVerdict{}, false
 	}
-	w.traces.Found = found.stranded
-	r.Agent.Post(machine.StateFound{App: app.Name, Dirs: found.stranded, Since: policy.TimeOf(w.traces.Since)})
+	w.hasProof = len(found.stranded) > 0
+	w.traces.Found = trap.Recorded(r.Roster.Self, found.places)
+	r.Agent.Post(machine.StateFound{
+		App: app.Name, Dirs: found.stranded, Since: policy.TimeOf(w.traces.Since),
+		Places: w.traces.Found, Filed: app.FiledDirs(),
+	})
 	return found, true
 }
 

@@ -24,9 +24,6 @@ import (
 
 const storageEvery = 2 * standbyEvery
 
-// farLookEvery is how often a routine look may read all of a large tree. A start, a move and a reload always may.
-const farLookEvery = 5 * time.Minute
-
 // projectsIn returns the Compose projects that this node may run.
 func (r *Reloader) projectsIn(c *config.Config) []config.App {
 	return slices.DeleteFunc(slices.Clone(c.Apps), func(a config.App) bool { return a.Compose == "" || !c.TakesUnit(r.Roster.Self, a.Unit) })
@@ -61,9 +58,16 @@ func (r *Reloader) trapsOf(app workload.Definition, traces workload.Traces) (_ t
 	if !hasRun && (!mayLeave || !slices.Contains(list, self)) {
 		return trap.Findings{}, true
 	}
+	app.UserDirs = &r.userDirs
+	if !mayLeave {
+		app.UserDirs = nil // nobody would be asked
+	}
 	found, ok := workload.Of(app).Traps(hasRun || list[0] == self, traces)
 	if !mayLeave {
 		return trap.Findings{Stranded: found.Stranded}, ok
+	}
+	if len(found.Question.Places) > 0 && !app.IsNew {
+		found.Question.Rivals = r.rivalsOf(app.Name, list, found.Question.Places)
 	}
 	return found, ok
 }
@@ -79,18 +83,11 @@ func (r *Reloader) gapsOf(app workload.Definition) (workload.Gaps, error) {
 // watchStorage keeps the remarks about the apps' data current, until ctx ends.
 func (r *Reloader) watchStorage(ctx context.Context) {
 	looks := slowLooks{}
-	var lastFar time.Time
 	for pause := time.Nanosecond; bus.SleepToBeat(ctx, pause); pause = storageEvery {
 		used := r.Agent.Config()
-		onlyGlances := time.Since(lastFar) < farLookEvery
-		if !onlyGlances {
-			lastFar = time.Now()
-		}
 		for _, app := range r.withStorageIn(used) {
 			looks.hangs(app.Name, func() {
-				routine := r.Runners.routine(used, app)
-				routine.OnlyGlances = onlyGlances
-				r.remarkStorage(used, routine)
+				r.remarkStorage(used, r.Runners.routine(used, app))
 				r.lookForEscape(used, app)
 			})
 		}
@@ -102,7 +99,9 @@ func (r *Reloader) RemarkStorage(name policy.App) {
 	used := r.Agent.Config()
 	for _, app := range r.withStorageIn(used) {
 		if app.Name == name {
-			r.remarkStorage(used, r.Runners.routine(used, app))
+			def := r.Runners.routine(used, app)
+			def.Depth = workload.BeforeMove
+			r.remarkStorage(used, def)
 		}
 	}
 }
@@ -115,6 +114,7 @@ func (r *Reloader) remarkStorage(c *config.Config, app workload.Definition) {
 	traces := r.earlierTraces(app.Name)
 	traces.Thorough = len(traces.Found) > 0 // on a standby, only "regent apply" needs the search
 	if found, ok := r.judgeStorage(app, traces); ok {
+		found.leftBehind = r.leftBehind(app)
 		r.remark(c, app.Name, found)
 	}
 }
@@ -129,15 +129,18 @@ func (r *Reloader) remark(c *config.Config, app policy.App, found storageVerdict
 }
 
 func (r *Reloader) showVerdict(app policy.App, found storageVerdict) {
-	r.Runners.Remark(trouble.Trouble{App: app, Kind: trouble.Storage, Text: found.text})
+	r.Runners.Remark(trouble.Trouble{App: app, Kind: trouble.Storage, Text: found.remark.Text, Advice: found.remark.Advice})
+	r.Runners.Remark(trouble.Trouble{App: app, Kind: trouble.LeftBehind, Text: found.leftBehind.Text, Advice: found.leftBehind.Advice})
 	r.Runners.Remark(trouble.Trouble{App: app, Kind: trouble.Trap, Text: found.alarm})
 }
 
 // storageVerdict is the result of a look at one app.
 type storageVerdict struct {
-	text     string   // of the remark
-	stranded []string // what would stay behind
-	alarm    string   // see trap.Findings
+	remark     trouble.Trouble
+	leftBehind trouble.Trouble
+	stranded   []string // what would stay behind, and is proven state
+	places     []trap.Place
+	alarm      string // see trap.Findings
 }
 
 // judgeStorage fails while Docker or systemd does not answer, so that the old remark stays.
@@ -148,10 +151,15 @@ func (r *Reloader) judgeStorage(app workload.Definition, traces workload.Traces)
 		if err != nil {
 			return storageVerdict{}, errors.Is(err, fs.ErrNotExist) && r.watchedOf(app.Name) == nil // a file may have left with the app's disk
 		}
-		gaps = storageVerdict{text: found.Remark(), stranded: found.Stranded()}
+		gaps = storageVerdict{remark: trouble.Trouble{Text: found.Remark()}, stranded: found.Stranded()}
 	}
 	found, ok := r.trapsOf(app, traces)
-	return storageVerdict{cmp.Or(gaps.text, found.Remark()), slices.Concat(gaps.stranded, found.Stranded), found.Alarm()}, ok
+	return storageVerdict{
+		remark:   cmp.Or(gaps.remark, found.Remark()),
+		stranded: slices.Concat(gaps.stranded, found.Stranded),
+		places:   found.Question.Places,
+		alarm:    found.Alarm(),
+	}, ok
 }
 
 // renewStorage begins to bring the remarks up to date after a reload. The caller holds r.mu, and calls await() without it.
@@ -185,6 +193,8 @@ func (r *Reloader) surveyStorage(files *config.Config) map[policy.App]trap.Findi
 	for i, found := range async.Map(apps, func(app config.App) trap.Findings {
 		def := r.Runners.definition(files, app)
 		def.MountTable = mounts
+		def.Depth = workload.ForApply
+		def.IsNew = r.statusOf(app.Name).Epoch == 0
 		found, inTime := async.Within(context.Background(), readFileMax, func() trap.Findings { return r.findingsOf(def) })
 		if !inTime { // a disk may hang
 			return trap.Findings{Notes: []string{"the node has not found out in time where the app keeps data. Run the command again"}}
@@ -198,7 +208,18 @@ func (r *Reloader) surveyStorage(files *config.Config) map[policy.App]trap.Findi
 
 // findingsOf ignores errors, because the plan names a missing unit, and a project that can't be read.
 func (r *Reloader) findingsOf(app workload.Definition) trap.Findings {
-	found, _ := r.trapsOf(app, r.tracesOf(app))
+	traces := r.tracesOf(app)
+	if r.watchedOf(app.Name) == nil && !app.IsNew && len(traces.Found) == 0 {
+		traces.Thorough = !r.isUnchanged(app) // the owner asks about what it has. A standby's files are those of its packages
+	}
+	found, _ := r.trapsOf(app, traces)
+	switch q := found.Question; {
+	case len(q.Places) == 0:
+	case q.IsProven() || app.IsNew || !r.isUnchanged(app):
+		found.Empty = append(found.Empty, q.Text())
+	default: // a stray file must not hold up the change of another app
+		found.Notes = append(found.Notes, q.Note())
+	}
 	if app.Compose == "" {
 		return found
 	}
@@ -209,6 +230,10 @@ func (r *Reloader) findingsOf(app workload.Definition) trap.Findings {
 		found.Notes = append(found.Notes, gaps.Text())
 	}
 	return found
+}
+
+func (r *Reloader) isUnchanged(app workload.Definition) bool {
+	return config.SameApp(r.Agent.Config(), app.Config, app.Name)
 }
 
 // surveyFirstData returns config.Survey.First.

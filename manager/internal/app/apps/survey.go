@@ -51,6 +51,9 @@ func (r *Reloader) survey(files *config.Config, plan config.Reload) *config.Surv
 	}
 	for app, found := range findings {
 		s.Refuse(app, found.Empty...)
+		if found.Question.Keys.OwesAnswer {
+			s.Ask(app, found.Question.Unanswered())
+		}
 		addWarnings(&s, app, slices.Concat(found.Alarms, found.Notes)...)
 	}
 	r.surveyRefusals(&s, files)

@@ -1,16 +1,14 @@
 package workload
 
-// Where does an app keep state? This file looks at what it has open, where it works, and what its user owns. Package trap judges.
+// Which files of an app would stay behind in a move? This file reads what it has open, and its trees. Package trap judges.
 
 import (
 	"context"
 	"errors"
 	"io/fs"
-	"maps"
 	"os"
 	osuser "os/user"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -22,20 +20,41 @@ import (
 	"github.com/regent/regent/internal/host/procinfo"
 	systemdunit "github.com/regent/regent/manager/internal/resource/unit"
 	"github.com/regent/regent/manager/internal/storage"
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/appdata"
 	"github.com/regent/regent/policy/appdata/trap"
 	"github.com/regent/regent/policy/config"
 )
 
-// Traces are what a node knows of an app's life on its machine. The zero value allows only a look at what the unit declares.
+// Depth says how much a look for state reads.
+type Depth int
+
+// The depths.
+const (
+	Glance     Depth = iota // the top of each tree
+	WholeTrees              // all of each tree
+	BeforeMove              // also the whole machine, for the trees of the app's users
+	ForApply                // also the size of each file
+)
+
+// userSearchMax is how long a look waits for UserDirs. The command for a move waits 2 s in all, and "regent apply" 5 s.
+func (d Depth) userSearchMax() time.Duration {
+	if d == ForApply {
+		return 3 * time.Second
+	}
+	return time.Second
+}
+
+// Traces are what a node knows of an app's life on its machine. The zero value allows only a look at the table of services.
 type Traces struct {
-	Thorough  bool      // also search the working directory, and what the app's user owns
+	Thorough  bool      // also read the app's trees
 	Since     time.Time // the app has run here from then on
 	Processes []int
-	Users     []int    // of its processes, also of those that have ended
-	Dirs      []string // where its processes have worked
-	Outputs   []string // the files that have got their errors, and so are logs
-	Found     []string // where earlier looks have found state
+	Users     []int          // of its processes, also of those that have ended
+	Dirs      []string       // where its processes have worked
+	Outputs   []string       // the files that have got their errors, and so are logs
+	Found     policy.Unfiled // by the last look
+	NamesRead *int           // gets the number of names that the look has read; may be nil
 
 	links []string // the symbolic links in its data
 }
@@ -76,10 +95,14 @@ type stateSearch struct {
 	outline systemdunit.Outline
 	service trap.Service
 
-	mounts  func() []procinfo.Mount // most looks find no file, and need none
-	named   []string                // the data and the disks of the group
-	covered []string                // the same with "disposable", and each path also without links
-	doubted []string                // large places that had state, and in which a glance finds none
+	mounts    func() []procinfo.Mount // most looks find no file, and need none
+	packages  func() *storage.PackageFiles
+	ofJobs    func() []string
+	covered   []string // what the keys of the group name, and each path also without links
+	ofAllApps []string // the same for all apps, and the node's own directory
+
+	sight     trap.Sight
+	isPartial bool // a limit has ended a search, or a directory can't be read
 }
 
 // MountTableOnce returns a value for Definition.MountTable.
@@ -92,17 +115,40 @@ func (d Definition) newStateSearch(t Traces, outline systemdunit.Outline) *state
 	if s.mounts = d.MountTable; s.mounts == nil {
 		s.mounts = MountTableOnce()
 	}
-	paths := []string{d.NodeDir}
-	for _, app := range d.mates() {
-		s.named = append(s.named, dirsOf(app)...)
-		paths = append(paths, dirsOf(config.App{Data: app.Disposable})...)
+	s.packages = sync.OnceValue(storage.ReadPackageFiles)
+	s.ofJobs = sync.OnceValue(s.dirsOfJobs)
+	s.covered = withTargets(slices.Concat(d.FiledDirs(), []string{d.NodeDir}, s.service.Scratch(), t.Outputs))
+	s.ofAllApps = []string{d.NodeDir}
+	for _, app := range d.Config.Apps {
+		s.ofAllApps = append(s.ofAllApps, filedBy(app)...)
 	}
-	for _, each := range slices.Concat(s.named, paths, s.service.Scratch(), t.Outputs) {
+	s.ofAllApps = withTargets(s.ofAllApps)
+	own := withTargets(filedBy(config.App{Data: d.Data, Disposable: d.Disposable}))
+	other := slices.DeleteFunc(slices.Clone(s.ofAllApps), func(dir string) bool { return slices.Contains(own, dir) })
+	s.sight = trap.Sight{Since: t.Since, Users: s.users(), Own: withTargets(dirsOf(config.App{Data: d.Data})), Other: other}
+	return s
+}
+
+func withTargets(paths []string) (all []string) {
+	for _, each := range paths {
 		if each != "" {
-			s.covered = append(s.covered, each, disk.WithoutLinks(each))
+			all = append(all, each, disk.WithoutLinks(each))
 		}
 	}
-	return s
+	return slices.Compact(all)
+}
+
+// filedBy returns the paths in the keys data, mount and disposable.
+func filedBy(app config.App) []string {
+	return slices.Concat(dirsOf(app), dirsOf(config.App{Data: app.Disposable}))
+}
+
+// FiledDirs is filedBy for the app's group.
+func (d Definition) FiledDirs() (all []string) {
+	for _, app := range d.mates() {
+		all = append(all, filedBy(app)...)
+	}
+	return all
 }
 
 // mates returns the app and the rest of its group. A job may use the data of the app that it follows.
@@ -118,91 +164,168 @@ func (d Definition) mates() []config.App {
 
 // stays reports whether a path without links would stay behind. It does not touch the path, which may be on a disk of the app.
 func (s *stateSearch) stays(file string) bool {
-	on := procinfo.MountAt(s.mounts(), file)
-	mayBeAttached := on.Path != "/" && disks{s.Definition}.groupMayAttach()
-	return !within(s.covered, file) && on.IsLocalDisk() && !mayBeAttached
+	mayBeAttached := procinfo.MountAt(s.mounts(), file).Path != "/" && disks{s.Definition}.groupMayAttach()
+	return !within(s.covered, file) && s.isOnLocalDisk(file) && !mayBeAttached
+}
+
+func (s *stateSearch) isOnLocalDisk(file string) bool {
+	return procinfo.MountAt(s.mounts(), file).IsLocalDisk()
 }
 
 func within(dirs []string, file string) bool {
 	return slices.ContainsFunc(dirs, func(dir string) bool { return appdata.Contains(dir, file) })
 }
 
-// find returns trap.App.State, without that of the table of services. A place that had state keeps it until a look has seen all of it.
-func (s *stateSearch) find(ctx context.Context) []string {
-	seen, kept := s.look(ctx)
-	for _, place := range kept {
-		if target := disk.WithoutLinks(place); !overlaps(seen, target) && storage.IsLocalDir(target) {
-			s.doubted = append(s.doubted, target)
-		}
-	}
-	if len(s.doubted) > 0 && !s.OnlyGlances && ctx.Err() == nil {
-		var seenFar []string
-		seenFar, kept = s.look(ctx)
-		seen = append(seen, seenFar...) // the second look may run out of time
-	}
-	for _, dir := range seen {
-		kept = append(kept, strings.Replace(dir, "/var/lib/private/", "/var/lib/", 1)) // the key names the link of DynamicUser=
-	}
-	return kept
-}
-
-func overlaps(dirs []string, dir string) bool {
-	return slices.ContainsFunc(dirs, func(each string) bool { return appdata.Contains(each, dir) || appdata.Contains(dir, each) })
-}
-
-// look returns where it sees state, and the earlier places that it can't clear.
-func (s *stateSearch) look(ctx context.Context) (seen, kept []string) {
-	sight := trap.Sight{Since: s.traces.Since, Named: s.named, Open: s.openFiles()}
-	for _, dir := range s.outline.StateDirs {
-		if target := disk.WithoutLinks(dir); !within(s.covered, dir) && !within(s.covered, target) && storage.IsLocalDir(dir) {
-			sight.Trees = append(sight.Trees, s.read(ctx, trap.Tree{Dir: dir, Claim: trap.Declared}, nil, nil))
+// find returns the places of the app. known has those of the table of services.
+func (s *stateSearch) find(ctx context.Context, known []string) []trap.Place {
+	var more []trap.Place
+	var trees []trap.Tree
+	for _, dir := range known {
+		more = append(more, trap.Place{Path: dir, IsProven: true})
+		if s.Depth == ForApply {
+			trees = append(trees, trap.Tree{Dir: dir, Claim: trap.Declared})
 		}
 	}
 	if s.traces.Thorough {
-		sight.Trees = append(sight.Trees, s.linkedTrees(ctx)...)
-		sight.Trees = append(sight.Trees, s.otherTrees(ctx)...)
+		trees = append(trees, s.trees(ctx)...)
 	}
-	for _, place := range s.traces.Found { // a file need not be open at each look
-		target := disk.WithoutLinks(place)
-		if !filepath.IsAbs(place) || within(s.covered, place) || !s.stays(target) {
+	doubted := s.addEarlier()
+	for _, f := range s.openFiles() {
+		s.sight.AddOpen(trees, f)
+	}
+	for _, p := range doubted {
+		trees = append(trees, trap.Tree{Dir: disk.WithoutLinks(p.Dir), Claim: trap.Used})
+	}
+	for i, t := range trees {
+		isDoubted := func(p policy.Place) bool { return appdata.Overlap(disk.WithoutLinks(p.Dir), t.Dir) }
+		isWhole := s.read(ctx, t, trees[:i], s.Depth > Glance || slices.ContainsFunc(doubted, isDoubted))
+		s.isPartial = s.isPartial || !isWhole
+		for _, p := range doubted {
+			if !isWhole && isDoubted(p) { // only a whole look forgets a place
+				more = append(more, trap.Place{Path: disk.WithoutLinks(p.Dir), IsProven: p.IsProven})
+			}
+		}
+	}
+	places := s.sight.Places(more...)
+	for i, p := range places {
+		places[i].Path = strings.Replace(p.Path, "/var/lib/private/", "/var/lib/", 1) // the key names the link of DynamicUser=
+	}
+	return places
+}
+
+// addEarlier looks at one file of each earlier place, which is enough to keep it. It returns the places whose file has gone.
+func (s *stateSearch) addEarlier() (doubted policy.Unfiled) {
+	for _, p := range s.traces.Found {
+		dir := disk.WithoutLinks(p.Dir)
+		if !filepath.IsAbs(p.Dir) || within(s.covered, p.Dir) || !s.stays(dir) {
 			continue
 		}
-		tree, isKept := s.lookAgain(ctx, target)
-		sight.Trees = append(sight.Trees, tree)
-		if isKept {
-			kept = append(kept, place)
+		isFiled := within(s.covered, p.File) || !p.IsProven && within(s.ofAllApps, p.File)
+		if appdata.Contains(dir, p.File) && !isFiled {
+			if info, err := os.Lstat(p.File); err == nil && hasContent(info) {
+				s.sight.AddEarlier(dir, fileOf(p.File, info), p.IsProven)
+				continue
+			}
+		}
+		info, err := os.Stat(dir)
+		isGone := errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) || err == nil && !info.IsDir()
+		if !isGone {
+			doubted = append(doubted, p)
 		}
 	}
-	return sight.State(), kept
+	return doubted
 }
 
-// lookAgain reads a place that had state. A partial look keeps it.
-func (s *stateSearch) lookAgain(ctx context.Context, place string) (_ trap.Tree, isKept bool) {
-	info, err := os.Stat(place)
-	switch {
-	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR):
-		return trap.Tree{}, false
-	case err != nil:
-		return trap.Tree{}, true
-	case !info.IsDir():
-		return trap.Tree{}, hasContent(info)
+// read adds the files of a tree that no package has brought. It reports whether it has seen all.
+func (s *stateSearch) read(ctx context.Context, t trap.Tree, earlier []trap.Tree, isWhole bool) bool {
+	skipped := slices.Clone(s.covered)
+	if t.Claim != trap.Declared {
+		skipped = append(skipped, s.ofAllApps...)
 	}
-	tree := s.read(ctx, trap.Tree{Dir: place}, nil, nil)
-	return tree, tree.IsPartial
+	for _, e := range earlier {
+		if e.Claim >= t.Claim {
+			skipped = append(skipped, e.Dir)
+		}
+	}
+	if within(skipped, t.Dir) {
+		return true
+	}
+	visit := func(file string, entry fs.DirEntry) (enter bool) {
+		if s.traces.NamesRead != nil {
+			*s.traces.NamesRead++
+		}
+		switch {
+		case slices.Contains(skipped, file), trap.IsOfLogin(entry.Name()):
+		case entry.IsDir():
+			return (!trap.NeverCounts(file) || trap.NeverCounts(t.Dir)) && s.stays(file) && !within(s.ofJobs(), file)
+		case s.Depth != ForApply && s.sight.Knows(t, file), s.isOfPackage(file):
+		default:
+			if info, err := entry.Info(); err == nil && hasContent(info) {
+				s.sight.Add(t, fileOf(file, info))
+			}
+		}
+		return false
+	}
+	top, err := os.Lstat(t.Dir)
+	if err != nil || top.Mode().Type() == fs.ModeSymlink { // only a link that can't be followed is left
+		return errors.Is(err, fs.ErrNotExist)
+	}
+	if !top.IsDir() { // a loose file in a shared directory
+		visit(t.Dir, fs.FileInfoToDirEntry(top))
+		return true
+	}
+	if within(s.ofJobs(), t.Dir) {
+		return true
+	}
+	reach := storage.Nearest()
+	if isWhole {
+		reach = storage.Whole()
+	}
+	return storage.Explore(ctx, []string{t.Dir}, reach, visit)
 }
 
-// HasOpenState reports whether the app writes to state outside these directories. It asks neither systemd nor Docker.
-func (w Workload) HasOpenState(pids []int, known []string) bool {
+func (s *stateSearch) isOfPackage(file string) bool {
+	const headSize = 4096 // has the title of a page
+	return s.packages().Has(file) || trap.IsWelcomePage(file, func() []byte { return storage.ReadBeginning(file, headSize) })
+}
+
+func fileOf(path string, info fs.FileInfo) trap.File {
+	f := trap.File{Path: path, Size: info.Size(), Owner: disk.Owner(info), Changed: info.ModTime()}
+	if trap.IsDatabase(path) {
+		f.Born = disk.Born(path)
+	}
+	return f
+}
+
+// HasFilesIn returns one file that this machine has in some directories, and that no package has brought, or "".
+func (w Workload) HasFilesIn(dirs []string) string {
+	ctx, cancel := context.WithTimeout(context.Background(), trapSearchMax)
+	defer cancel()
+	s := w.def.newStateSearch(Traces{}, systemdunit.Outline{})
+	for _, dir := range dirs {
+		if target := disk.WithoutLinks(dir); filepath.IsAbs(dir) && !within(s.covered, dir) && s.stays(target) {
+			s.read(ctx, trap.Tree{Dir: target, Claim: trap.Declared}, nil, false)
+		}
+	}
+	for _, p := range s.sight.Places() {
+		return p.Files[0]
+	}
+	return ""
+}
+
+// HasOpenState reports whether the app writes to a file that the last look does not account for. It asks neither systemd nor Docker.
+func (w Workload) HasOpenState(pids []int, known Traces) bool {
 	var tables procinfo.MountTables
 	writes := func(pid int) bool { return len(procinfo.WrittenFiles(pid, &tables, map[string]bool{})) > 0 }
 	if !slices.ContainsFunc(pids, writes) { // most commands end here
 		return false
 	}
-	s := w.def.newStateSearch(Traces{Processes: pids}, systemdunit.Outline{})
-	for _, dir := range known {
-		s.covered = append(s.covered, disk.WithoutLinks(dir))
-	}
-	return len(trap.Sight{Open: s.openFiles()}.State()) > 0
+	s := w.def.newStateSearch(Traces{Processes: pids, Outputs: known.Outputs}, systemdunit.Outline{})
+	return slices.ContainsFunc(s.openFiles(), func(f trap.File) bool {
+		return !slices.ContainsFunc(known.Found, func(p policy.Place) bool {
+			return appdata.Contains(disk.WithoutLinks(p.Dir), f.Path) && (p.IsProven || trap.IsScratchFile(f.Path))
+		})
+	})
 }
 
 func (s *stateSearch) openFiles() (all []trap.File) {
@@ -212,11 +335,14 @@ func (s *stateSearch) openFiles() (all []trap.File) {
 		for _, f := range procinfo.WrittenFiles(pid, &tables, seen) {
 			paths := f.PathsIn(s.mounts())
 			isCovered := slices.ContainsFunc(paths, func(file string) bool { return within(s.covered, file) })
-			if f.IsOutput || len(paths) == 0 || isCovered || !s.stays(paths[0]) {
+			if f.IsOutput || len(paths) == 0 || isCovered || trap.NeverCounts(paths[0]) || !s.stays(paths[0]) {
+				continue
+			}
+			if s.service.KnowsState() && trap.IsScratchFile(paths[0]) { // the table has the answer to that question
 				continue
 			}
 			if info, err := os.Lstat(paths[0]); err == nil && hasContent(info) {
-				all = append(all, trap.File{Path: paths[0]})
+				all = append(all, fileOf(paths[0], info))
 			}
 		}
 	}
@@ -225,152 +351,13 @@ func (s *stateSearch) openFiles() (all []trap.File) {
 
 func hasContent(info fs.FileInfo) bool { return info.Mode().IsRegular() && info.Size() > 0 }
 
-// linkedTrees reads the directories to which the data has links, such as PostgreSQL's tablespaces. They must belong to
-// the user that has the link's own directory. A link of root usually leads to the files of a package.
-func (s *stateSearch) linkedTrees(ctx context.Context) (all []trap.Tree) {
-	for _, link := range s.traces.links {
-		dir := disk.WithoutLinks(link)
-		if !s.maySearch(dir) {
-			continue
-		}
-		target, err := os.Stat(dir)
-		parent, parentErr := os.Stat(filepath.Dir(link))
-		if err != nil || parentErr != nil || !target.IsDir() {
-			continue
-		}
-		if uid := disk.Owner(target); uid == disk.Owner(parent) && trap.MayBeOwnUser(uid) {
-			all = append(all, s.read(ctx, trap.Tree{Dir: dir, Claim: trap.Owned}, []int{uid}, nil))
-		}
+// users returns the users under whom the app runs.
+func (s *stateSearch) users() []int {
+	uid := uidOf(s.userName())
+	if uid < 0 {
+		uid = os.Geteuid()
 	}
-	return all
-}
-
-// otherTrees reads the directories that the app's user owns, and those in which it works.
-func (s *stateSearch) otherTrees(ctx context.Context) (all []trap.Tree) {
-	if s.service.KnowsState() { // its user may have more instances, and its workers visit the directories of people
-		return nil
-	}
-	users, owned := s.users()
-	used := slices.Concat([]string{s.Dir, s.outline.WorkDir}, s.traces.Dirs, s.dirsInArguments(), s.dirsOfScripts())
-	if len(owned) == 0 && !slices.ContainsFunc(used, s.maySearch) {
-		return nil
-	}
-	ofJobs, ofOthers := s.pathsOfJobs(), s.namedByOthers()
-	for _, dir := range slices.Concat(trap.Outermost(owned), used) {
-		if !s.maySearch(dir) {
-			continue
-		}
-		t := trap.Tree{Dir: disk.WithoutLinks(dir)}
-		isRead := slices.ContainsFunc(all, func(earlier trap.Tree) bool { return appdata.Contains(earlier.Dir, t.Dir) })
-		isOfOther := within(ofOthers, t.Dir) && !slices.Contains(used, dir)
-		if isRead || isOfOther || isHomeOfPerson(t.Dir) {
-			continue
-		}
-		if slices.Contains(owned, dir) {
-			t.Claim = trap.Owned
-		}
-		all = append(all, s.read(ctx, t, users, ofJobs))
-	}
-	return all
-}
-
-// dirsInArguments returns the directories that the app's arguments and variables name, and those of such databases.
-func (s *stateSearch) dirsInArguments() (dirs []string) {
-	words := slices.Concat(s.Command, slices.Concat(s.outline.Commands...), s.outline.Env, slices.Sorted(maps.Values(s.Env)))
-	for _, word := range words {
-		path := filepath.Clean(word[strings.LastIndex(word, "=")+1:])
-		if trap.IsDatabase(path) {
-			path = filepath.Dir(strings.TrimPrefix(path, "sqlite:"))
-		} else if trap.IsInstalledDir(path) {
-			continue
-		}
-		if s.maySearch(path) && storage.IsLocalDir(path) {
-			dirs = append(dirs, path)
-		}
-	}
-	return dirs
-}
-
-// dirsOfScripts returns where the app's scripts write. A command of root may also have a directory with the app's name.
-func (s *stateSearch) dirsOfScripts() (dirs []string) {
-	scripts := slices.Concat(s.Scripts(s.Dir, s.Command), s.Scripts(s.outline.WorkDir, s.outline.Commands...))
-	for _, script := range slices.Concat(scripts, s.Command, slices.Concat(s.outline.Commands...)) { // an argument may be a script
-		dirs = append(dirs, config.DirsWrittenBy(script)...)
-	}
-	if len(s.Command) > 0 {
-		dirs = append(dirs, filepath.Join("/var/lib", string(s.Name)))
-	}
-	return slices.DeleteFunc(dirs, func(dir string) bool {
-		return trap.IsInstalledDir(dir) || !s.maySearch(dir) || !storage.IsLocalDir(dir)
-	})
-}
-
-func (s *stateSearch) maySearch(dir string) bool {
-	if !filepath.IsAbs(dir) || trap.IsSystemDir(dir) || trap.IsScratch(dir) || !s.stays(dir) {
-		return false
-	}
-	target := disk.WithoutLinks(dir)
-	return !trap.IsSystemDir(target) && !trap.IsScratch(target) && s.stays(target)
-}
-
-func isHomeOfPerson(dir string) bool {
-	return filepath.Dir(dir) == "/home" && slices.ContainsFunc(trap.Histories(), func(name string) bool { return !disk.Missing(filepath.Join(dir, name)) })
-}
-
-// read adds the files of these users to a tree. Without users, it takes all files.
-func (s *stateSearch) read(ctx context.Context, t trap.Tree, users []int, ofJobs []string) trap.Tree {
-	target := disk.WithoutLinks(t.Dir)
-	isMount := func(dir string) bool {
-		return slices.ContainsFunc(s.mounts(), func(m procinfo.Mount) bool { return m.Path == dir })
-	}
-	reach := storage.Near()
-	if overlaps(s.doubted, target) {
-		reach = storage.Far()
-	}
-	t.IsPartial = !storage.Explore(ctx, []string{t.Dir}, reach, func(file string, entry fs.DirEntry) (enter bool) {
-		real := target + strings.TrimPrefix(file, t.Dir)
-		if within(s.covered, file) || within(s.covered, real) || isMount(real) && !s.stays(real) {
-			return false
-		}
-		if entry.IsDir() {
-			t.HasProgram = t.HasProgram || trap.IsProgramDir(entry.Name())
-			return !trap.MaySkip(entry.Name())
-		}
-		info, err := entry.Info()
-		if err == nil && hasContent(info) {
-			isForeign := users != nil && !slices.Contains(users, disk.Owner(info))
-			if within(ofJobs, real) && !trap.IsDatabase(file) { // a backup may have the app's directory as its own
-				isForeign = true
-			}
-			t.Files = append(t.Files, trap.File{Path: file, Mode: info.Mode(), Changed: info.ModTime(), IsForeign: isForeign})
-		}
-		return false
-	})
-	return t
-}
-
-// users returns the users under whom the app runs, and the directories of those that it has for itself.
-func (s *stateSearch) users() (all []int, owned []string) {
-	all = slices.Clone(s.traces.Users)
-	own := slices.DeleteFunc(slices.Clone(all), func(uid int) bool { return !trap.IsServiceUser(uid) })
-	if uid := uidOf(s.userName()); uid >= 0 {
-		all = append(all, uid)
-		if trap.MayBeOwnUser(uid) {
-			own = append(own, uid)
-		}
-	} else {
-		all = append(all, os.Geteuid())
-	}
-	if uid := uidOf(s.serviceName()); trap.IsServiceUser(uid) { // a service that root starts may become that user later
-		all = append(all, uid)
-		own = append(own, uid)
-	}
-	for _, uid := range slices.Compact(slices.Sorted(slices.Values(own))) {
-		if uid != os.Geteuid() { // the node's user has all apps, and may be a person
-			owned = append(owned, s.ownedBy(uid)...)
-		}
-	}
-	return all, owned
+	return append(slices.Clone(s.traces.Users), uid)
 }
 
 // userName returns the user that the app's settings name, or "". In a unit, the key "user" is only for the checks.
@@ -379,11 +366,6 @@ func (s *stateSearch) userName() string {
 		return s.outline.User
 	}
 	return s.User
-}
-
-func (s *stateSearch) serviceName() string {
-	name, _, _ := strings.Cut(strings.TrimSuffix(s.Unit, ".service"), "@")
-	return name
 }
 
 // uidOf takes a name or a number. It returns -1 if there is no such user.
@@ -399,111 +381,4 @@ func uidOf(name string) int {
 		return -1
 	}
 	return uid
-}
-
-// ownedBy returns the user's home, and its directories in the usual places. If other programs have that user too,
-// it returns only those with the app's name.
-func (s *stateSearch) ownedBy(uid int) (dirs []string) {
-	note := func(dir string) (isOwned bool) {
-		if !s.maySearch(dir) {
-			return false
-		}
-		info, err := os.Stat(dir)
-		if err != nil || !info.IsDir() || disk.Owner(info) != uid {
-			return false
-		}
-		dirs = append(dirs, dir)
-		return true
-	}
-	if u, err := osuser.LookupId(strconv.Itoa(uid)); err == nil {
-		note(u.HomeDir)
-	}
-	for _, parent := range trap.OwnedBelow() {
-		for _, dir := range s.dirsIn(parent) {
-			if !note(dir) && parent != "/" && !trap.IsSystemDir(dir) { // root often owns the first level, as in /opt/shop/data
-				for _, inner := range s.dirsIn(dir) {
-					note(inner)
-				}
-			}
-		}
-	}
-	if len(dirs) > 0 && s.sharesUser(uid) {
-		names := []string{string(s.Name), s.serviceName()}
-		dirs = slices.DeleteFunc(dirs, func(dir string) bool { return !slices.Contains(names, filepath.Base(dir)) })
-	}
-	return dirs
-}
-
-// dirsMax keeps a search short. A directory with more names than this is no list of services.
-const dirsMax = 256
-
-func (s *stateSearch) dirsIn(parent string) (dirs []string) {
-	if trap.IsScratch(parent) || !s.stays(disk.WithoutLinks(parent)) {
-		return nil
-	}
-	for _, entry := range storage.FirstEntries(parent) {
-		if entry.IsDir() && appdata.IsData(entry.Name()) && !strings.Contains(entry.Name(), ".set-aside-") && len(dirs) < dirsMax {
-			dirs = append(dirs, filepath.Join(parent, entry.Name()))
-		}
-	}
-	return dirs
-}
-
-// sharesUser reports whether another app, or another service that runs, has the same user.
-func (s *stateSearch) sharesUser(uid int) bool {
-	for _, app := range s.Config.Apps {
-		if app.Name == s.Name || len(app.Command) == 0 && !app.Schedule.IsSet() {
-			continue
-		}
-		name := app.User
-		if app.Unit != "" {
-			outline, _ := systemdunit.ReadOutline(app.Unit)
-			name = outline.User
-		}
-		if uidOf(name) == uid {
-			return true
-		}
-	}
-	pids, _ := procinfo.All()
-	return slices.ContainsFunc(pids, func(pid int) bool {
-		if procinfo.User(pid) != uid {
-			return false
-		}
-		cgroups, _ := procinfo.Cgroups(pid)
-		unit := filepath.Base(cgroups[""])
-		isOwn := unit == s.Unit || slices.Contains(s.outline.Names, unit) || slices.Contains(s.traces.Processes, pid)
-		return !isOwn && strings.HasSuffix(unit, ".service") && !strings.HasPrefix(cgroups[""], "/user.slice/")
-	})
-}
-
-// namedByOthers returns the data of the other apps, which may have the same user.
-func (s *stateSearch) namedByOthers() (all []string) {
-	for _, app := range s.Config.Apps {
-		all = append(all, dirsOf(app)...)
-		all = append(all, dirsOf(config.App{Data: app.Disposable})...)
-	}
-	return all
-}
-
-// output matches a path to which a command writes. Any other may be what a backup reads.
-var output = regexp.MustCompile(`(?:>|\s-o|\s--output[= ])\s*["']?(/[\w.@/-]+)`)
-
-// pathsOfJobs returns where jobs may write.
-func (s *stateSearch) pathsOfJobs() (all []string) {
-	for _, app := range s.Config.Apps {
-		if !app.Schedule.IsSet() {
-			continue
-		}
-		var outline systemdunit.Outline
-		if app.Unit != "" && app.Compose == "" {
-			outline, _ = systemdunit.ReadOutline(app.Unit)
-		}
-		all = append(all, app.Dir, outline.WorkDir)
-		all = append(all, outline.StateDirs...)
-		line := strings.Join(slices.Concat(app.Command, slices.Concat(outline.Commands...)), " ")
-		for _, found := range output.FindAllStringSubmatch(line, -1) {
-			all = append(all, filepath.Clean(found[1]))
-		}
-	}
-	return slices.DeleteFunc(all, func(dir string) bool { return dir == "" || trap.IsSystemDir(dir) })
 }

@@ -4,30 +4,35 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"slices"
+	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/regent/regent/internal/host/disk"
 	"github.com/regent/regent/internal/host/procinfo"
 	systemdunit "github.com/regent/regent/manager/internal/resource/unit"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/appdata/trap"
 	"github.com/regent/regent/policy/config"
 )
+
+func writeFiles(t *testing.T, paths ...string) {
+	for _, path := range paths {
+		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(path, []byte("rows"), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
 
 // If the node forgot the state, the app could fail over without it.
 func TestOnlyAWholeLookForgetsState(t *testing.T) {
 	top := disk.WithoutLinks(t.TempDir())
-	app := onLocalDisk(t)
-	if err := os.Mkdir(top+"/empty", 0o700); err != nil {
-		t.Fatal(err)
-	}
+	writeFiles(t, top+"/program/shop.py", top+"/kept/rows", top+"/moved"+strings.Repeat("/d", 100)+"/shop.db")
 	if err := os.Symlink("unreadable", top+"/unreadable"); err != nil { // even root gets an error
-		t.Fatal(err)
-	}
-	if err := os.MkdirAll(top+"/deep"+strings.Repeat("/d", 100), 0o700); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.MkdirAll(top+"/large"+strings.Repeat("/d", 20), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	tooLate, cancel := context.WithCancel(t.Context())
@@ -38,58 +43,83 @@ func TestOnlyAWholeLookForgetsState(t *testing.T) {
 		ctx       context.Context
 		isKept    bool
 	}{
-		{"emptied", "/empty", t.Context(), false},
+		{"only the program is left", "/program", t.Context(), false},
 		{"deleted", "/deleted", t.Context(), false},
 		{"deleted, and out of time", "/deleted", tooLate, false},
-		{"too deep", "/deep", t.Context(), true},
-		{"out of time", "/empty", tooLate, true},
+		{"its file is closed", "/kept", t.Context(), true},
+		{"its file has moved beyond a glance", "/moved", t.Context(), true},
+		{"out of time", "/program", tooLate, true},
 		{"unreadable", "/unreadable", t.Context(), true},
-		{"large", "/large", t.Context(), false},
-		{"large, in a glance", "/large", t.Context(), true},
 	} {
-		app.OnlyGlances = strings.HasSuffix(c.name, "in a glance")
-		found := app.newStateSearch(Traces{Found: []string{top + c.dir}}, systemdunit.Outline{}).find(c.ctx)
-		if slices.Contains(found, top+c.dir) != c.isKept {
-			t.Errorf("%s: the state is %v", c.name, found)
+		earlier := policy.Unfiled{{Dir: top + c.dir, File: top + c.dir + "/rows", IsProven: true}}
+		found := onLocalDisk(t).newStateSearch(Traces{Found: earlier}, systemdunit.Outline{}).find(c.ctx, nil)
+		if (len(found) > 0) != c.isKept {
+			t.Errorf("%s: the places are %v", c.name, found)
+		}
+		if c.dir == "/kept" && !found[0].IsProven {
+			t.Errorf("%s: the proof is forgotten", c.name)
 		}
 	}
 }
 
-// Otherwise the app would never fail over again, although its database has been moved into its data.
-func TestStateLeavesALargeTreeWithItsLastFile(t *testing.T) {
-	shop := disk.WithoutLinks(t.TempDir())
-	app := onLocalDisk(t)
-	deep := shop + strings.Repeat("/d", 20)
-	if err := os.MkdirAll(deep, 0o700); err != nil {
-		t.Fatal(err)
+func TestManyFoldersHideNoDatabase(t *testing.T) {
+	top := disk.WithoutLinks(t.TempDir())
+	for i := range 300 {
+		writeFiles(t, fmt.Sprint(top, "/themes/", i, "/style.css"))
 	}
-	for i := range 1500 { // more than a glance reads of a directory
-		if err := os.WriteFile(fmt.Sprint(shop, "/", i, ".php"), []byte("code"), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if err := os.WriteFile(shop+"/shop.db", []byte("rows"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	found := []string{shop}
-	look := func() { found = app.newStateSearch(Traces{Found: found}, systemdunit.Outline{}).find(t.Context()) }
+	database := top + "/var/db" + strings.Repeat("/d", 10) + "/blog.sqlite"
+	writeFiles(t, database)
+	app, outline := onLocalDisk(t), systemdunit.Outline{StateDirs: []string{top}}
+	traces := Traces{Thorough: true, Since: time.Now().Add(time.Minute)}
 
-	if look(); !within(found, shop+"/shop.db") {
-		t.Fatalf("the state is %v", found)
+	app.Depth = ForApply
+	found := app.newStateSearch(traces, outline).find(t.Context(), nil)
+	if len(found) != 1 || found[0].Count != 301 || found[0].Size != 4*301 || found[0].IsProven {
+		t.Fatalf("the places are %v", found)
 	}
-	if err := os.Rename(shop+"/shop.db", deep+"/shop.db"); err != nil {
+
+	later := traces.Since.Add(time.Minute)
+	if err := os.Chtimes(database, later, later); err != nil {
 		t.Fatal(err)
 	}
-	for range 2 {
-		if look(); !within(found, deep+"/shop.db") {
-			t.Fatalf("the state is %v, although the database has only moved beyond a glance", found)
+	app.Depth = Glance
+	traces.Found = trap.Recorded("n", found)
+	traces.NamesRead = new(0)
+	found = app.newStateSearch(traces, outline).find(t.Context(), nil)
+	if len(found) != 1 || !found[0].IsProven || found[0].Files[0] != database {
+		t.Errorf("after a change, a glance finds %v", found)
+	}
+	if *traces.NamesRead > 400 {
+		t.Errorf("a glance reads %d names", *traces.NamesRead)
+	}
+}
+
+func TestASearchThatEndsEarlySaysSo(t *testing.T) {
+	top := disk.WithoutLinks(t.TempDir())
+	writeFiles(t, top+"/state/rows")
+	if err := os.Symlink("loop", top+"/loop"); err != nil {
+		t.Fatal(err)
+	}
+	app := onLocalDisk(t)
+	app.Depth = ForApply
+	for dir, wantNotes := range map[string]int{"/state": 0, "/loop/state": 1} {
+		found := Of(app).trapsOf(systemdunit.Outline{StateDirs: []string{top + dir}}, "a", Traces{Thorough: true})
+		if len(found.Notes) != wantNotes {
+			t.Errorf("%s: the notes are %q", dir, found.Notes)
 		}
 	}
-	if err := os.Remove(deep + "/shop.db"); err != nil {
-		t.Fatal(err)
+}
+
+func TestTheDirectoriesOfAUserStayFew(t *testing.T) {
+	found := userDirs{}
+	for i := range 4000 {
+		found.add(33, fmt.Sprintf("/srv/store/%02x/%02x", i/64, i%64))
 	}
-	if look(); len(found) > 0 {
-		t.Errorf("the state is still %v", found)
+	for i := range 40 {
+		found.add(33, fmt.Sprint("/var/lib/site", i))
+	}
+	if len(found[33]) != 41 || !found[33]["/srv/store"] || found.has(33, "/var/lib/other") || found.has(34, "/srv/store") {
+		t.Errorf("got %v", found)
 	}
 }
 

@@ -24,6 +24,7 @@ import (
 
 const (
 	trapSearchMax   = 10 * time.Second // Docker may be slow to locate a volume
+	applySearchMax  = 4 * time.Second  // "regent apply" waits a second longer, and should get what was found by then
 	settingsSizeMax = 1 << 20          // bytes
 	includesMax     = 3                // levels; files may include each other
 )
@@ -64,22 +65,36 @@ func (w Workload) awaitsSettings(outline systemdunit.Outline, isFirst bool) bool
 }
 
 func (w Workload) trapsOf(outline systemdunit.Outline, host string, traces Traces) trap.Findings {
-	ctx, cancel := context.WithTimeout(context.Background(), trapSearchMax)
-	defer cancel()
 	d := w.def
+	limit := trapSearchMax
+	if d.Depth == ForApply {
+		limit = applySearchMax
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	defer cancel()
 	a := trap.App{Service: d.service(outline), Host: host, Commands: outline.Commands, Before: outline.Before, Health: d.Checks.Health.Exec, Copies: w.isCopied}
 	a.Moves = func(dir string) bool { return d.movesWithApp(dir) || d.isDisposable(dir) }
 	if d.Schedule.IsSet() { // what a job writes is no state
 		a.Settings = d.trapSettings(a.Service, outline, nil)
 		return trap.Judge(a)
 	}
-	a.Keys = trap.Keys{Data: d.Data, Disposable: d.Disposable, Copies: d.CopyEvery > 0}
+	a.App = d.Name
+	a.Keys = trap.Keys{Data: d.Data, Disposable: d.Disposable, Copies: d.CopyEvery > 0, OwesAnswer: d.IsNew && d.OwesAnswerOnData()}
 	inData := w.glanceAtData(ctx, host)
 	a.Settings = d.trapSettings(a.Service, outline, inData.settings)
 	a.Dirs, a.Mnesia = inData.named, inData.mnesia
 	traces.links = inData.links
-	a.State = w.stateLeftBehind(ctx, a, outline, traces)
-	return trap.Judge(a)
+	search := d.newStateSearch(traces, outline)
+	a.Places = w.placesLeftBehind(ctx, a, search)
+	if a.Keys.OwesAnswer {
+		a.SettingsDirs = search.settingsDirs()
+	}
+	found := trap.Judge(a)
+	if search.isPartial && d.Depth == ForApply {
+		found.Notes = append(found.Notes, "the search for its files has ended early, or could not read all, so it may have missed some. "+
+			"To let it go on, run: regent apply --dry-run")
+	}
+	return found
 }
 
 func (d Definition) commands(outline systemdunit.Outline) [][]string {
@@ -178,22 +193,17 @@ func (w Workload) glanceAtData(ctx context.Context, host string) dataGlance {
 	return g
 }
 
-// stateLeftBehind returns trap.App.State. It touches no directory that moves, because that may be on a disk of the app.
-func (w Workload) stateLeftBehind(ctx context.Context, a trap.App, outline systemdunit.Outline, traces Traces) (state []trap.Place) {
-	d := w.def
-	var found []string
-	mayAttach := disks{d}.groupMayAttach() // an earlier member may bring the disk with the state
+// placesLeftBehind touches no directory that moves, because that may be on a disk of the app.
+func (w Workload) placesLeftBehind(ctx context.Context, a trap.App, s *stateSearch) []trap.Place {
+	var known []string
+	mayAttach := disks{w.def}.groupMayAttach() // an earlier member may bring the disk with the state
 	if !mayAttach {
-		found = knownState(a)
+		known = trap.Outermost(knownState(a))
 	}
-	if w.HasProcesses() && d.Compose == "" && (!mayAttach || len(traces.Processes) > 0) {
-		found = append(found, d.newStateSearch(traces, outline).find(ctx)...)
+	if !w.HasProcesses() || w.def.Compose != "" || mayAttach && len(s.traces.Processes) == 0 {
+		s.traces = Traces{}
 	}
-	for _, each := range trap.Outermost(found) {
-		info, err := os.Stat(each)
-		state = append(state, trap.Place{Path: each, IsFile: err == nil && !info.IsDir()})
-	}
-	return state
+	return s.find(ctx, known)
 }
 
 // knownState returns the directories that the table of services names.

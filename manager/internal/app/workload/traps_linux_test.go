@@ -34,14 +34,14 @@ func TestAnAppThatWouldStartEmptyIsFound(t *testing.T) {
 		"a local mailbox":      {withData, own, []string{"data/info@db/cur/1=1"}, ""},
 		"a snapshot":           {withData, own, []string{"data/home@202701041700/x=1"}, ""},
 		"a container's name":   {withData, own, []string{"data/mnesia/rabbit@3f2a1b9c0d4e/schema.DAT=1"}, "rabbit@3f2a1b9c0d4e"},
-		"a disposable part":    {"app: {unit: x.service, nodes: [n@a, n@b], disposable: ~/state/cache}", own, []string{"state/x=1", "state/cache/x=1"}, "its state in ~/state "},
+		"a disposable part":    {"app: {unit: x.service, nodes: [n@a, n@b], disposable: ~/state/cache}", own, []string{"state/x=1", "state/cache/x=1"}, "~/state would stay"},
 		"only such a part":     {"app: {unit: x.service, nodes: [n@a, n@b], disposable: ~/state/cache}", own, []string{"state/cache/x=1"}, ""},
 		"a disposable link":    {"app: {unit: x.service, nodes: [n@a, n@b], disposable: ~/private}", own, []string{"private/x=1", "state>private"}, ""},
 		"a disposable service": {"app: {unit: x.service, nodes: [n@a, n@b], disposable: ~/state}", redis, []string{"redis.conf=dir ~/state", "state/x=1"}, ""},
 		"logs and locks":       {withData, own, []string{"data/db.pid=1", "data/db-bin.000001=1", "data/rabbit@db=1", "data/db/x=1"}, ""},
 		"what was set aside":   {withData, own, []string{"data/.regent-app.set-aside-1/rabbit@db/schema.DAT=1"}, ""},
-		"state without data":   {plain, own, []string{"state/sub/x=1"}, "its state in ~/state "},
-		"state beside data":    {withData, own, []string{"state/x=1", "data/x=1"}, "its state in ~/state "},
+		"state without data":   {plain, own, []string{"state/sub/x=1"}, "~/state would stay"},
+		"state beside data":    {withData, own, []string{"state/x=1", "data/x=1"}, "~/state would stay"},
 		"disposable state":     {"app: {unit: x.service, nodes: [n@a, n@b], disposable: ~/state}", own, []string{"state/x=1"}, ""},
 		"only a lock":          {plain, own, []string{"state/lock="}, ""},
 		"no state yet":         {plain, own, nil, ""},
@@ -50,7 +50,7 @@ func TestAnAppThatWouldStartEmptyIsFound(t *testing.T) {
 		"data of the group":    {"app: {unit: x.service, with: [db]}, db: {command: [x], nodes: [n@a, n@b], data: ~/state}", own, []string{"state/x=1"}, ""},
 		"a job's service":      {"app: {unit: x.service, with: [db], schedule: '0 3 * * *'}, db: {command: [x], nodes: [n@a, n@b], data: ~/state}", own, []string{"state/x=1"}, ""},
 		"what a job writes":    {"app: {unit: x.service, nodes: [n@a, n@b], schedule: '0 3 * * *'}", own, []string{"state/x=1"}, ""},
-		"a part in the data":   {"app: {unit: x.service, nodes: [n@a, n@b], data: ~/state/a}", own, []string{"state/a/x=1", "state/b/x=1"}, "its state in ~/state/b "},
+		"a part in the data":   {"app: {unit: x.service, nodes: [n@a, n@b], data: ~/state/a}", own, []string{"state/a/x=1", "state/b/x=1"}, "~/state/b would stay"},
 		"Mnesia's schema":      {withData, own, []string{"data/schema.DAT=w\x08store@dbj"}, "store@db"},
 		"a name in vm.args":    {withData, release, []string{"data/schema.DAT=w\x08store@dbj", "store/releases/1.0/vm.args=-sname store@db"}, ""},
 		"half a name there":    {withData, release, []string{"data/schema.DAT=w\x08store@dbj", "store/releases/1.0/vm.args=-sname store"}, "store@db"},
@@ -87,8 +87,11 @@ func TestAnAppThatWouldStartEmptyIsFound(t *testing.T) {
 			for _, command := range c.outline.Commands {
 				outline.Commands = append(outline.Commands, []string{command[0], inTop(command[1])})
 			}
-			found := Of(Definition{App: *app, Config: files}).trapsOf(outline, "db", Traces{})
+			found := Of(Definition{App: *app, Config: files}).trapsOf(outline, "db", Traces{Thorough: true})
 			got := strings.Join(append(found.Empty, found.Alarms...), "\n")
+			if len(found.Question.Places) > 0 {
+				got += found.Question.Cause()
+			}
 			if !strings.Contains(got, inTop(c.want)) || c.want == "" && got != "" {
 				t.Errorf("got %q, want %q", got, c.want)
 			}

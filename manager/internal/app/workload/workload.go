@@ -26,10 +26,12 @@ type Definition struct {
 	Runs      bool                   // the app runs on this node, so its mounts are there
 
 	MountTable func() []procinfo.Mount // shared by the looks at many apps; may be nil
+	UserDirs   *UserDirs               // shared by all looks of a node; may be nil
+	Depth      Depth                   // of a look for state
+	IsNew      bool                    // "regent apply" is about to start the app for the first time
 
-	OnlyGlances bool // a look for state reads no large tree whole, and so keeps what it can't clear
-	Hurry       bool // somebody waits for Problems, so a slow daemon counts as a problem
-	Routine     bool // the node repeats this look by itself, so costly answers of the last minute may be used again
+	Hurry   bool // somebody waits for Problems, so a slow daemon counts as a problem
+	Routine bool // the node repeats this look by itself, so costly answers of the last minute may be used again
 
 	NodeDir     string   // the node's data directory; may be empty
 	SecretFiles []string // further files of the node that no copy may include

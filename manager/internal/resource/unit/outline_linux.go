@@ -32,6 +32,10 @@ func ReadOutline(name string) (o Outline, ok bool) {
 	for _, dir := range systemd.Property[[]string](all, "StateDirectory") {
 		o.StateDirs = append(o.StateDirs, filepath.Join("/var/lib", dir))
 	}
+	for _, dir := range systemd.Property[[]string](all, "ReadWritePaths") {
+		o.Writable = append(o.Writable, filepath.Clean(strings.TrimLeft(dir, "-+")))
+	}
+	o.File = systemd.Property[string](all, "FragmentPath")
 	return o, true
 }
 

@@ -38,6 +38,8 @@ type Outline struct {
 	Env       []string
 	EnvFiles  []string // may have wildcards
 	StateDirs []string
+	Writable  []string // ReadWritePaths
+	File      string   // the unit's main file
 	User      string
 	WorkDir   string
 }

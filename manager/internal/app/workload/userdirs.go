@@ -1,0 +1,153 @@
+package workload
+
+// Where on this machine does each user have files? One search serves all apps of a node.
+
+import (
+	"context"
+	"io/fs"
+	"maps"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/host/disk"
+	"github.com/regent/regent/manager/internal/storage"
+	"github.com/regent/regent/policy/appdata/trap"
+)
+
+const (
+	// An app makes its files in a directory that its user has already, and an admin makes one near the top.
+	// So the whole disk needs a search only when somebody asks, and seldom in between.
+	topSearchEvery   = 15 * time.Second
+	wholeSearchEvery = 24 * time.Hour
+
+	// A result counts as new for this many times as long as its search took. So a command that is repeated gets
+	// the result for which it could not wait the first time.
+	freshFactor = 5
+
+	// siblingsMax is how many directories of one user a parent of root may have, before it stands for them.
+	siblingsMax = 16
+)
+
+// UserDirs knows the outermost directories in which each user but root has files. The zero value is ready for any goroutine.
+type UserDirs struct {
+	mu       sync.Mutex
+	found    userDirs
+	topAt    time.Time
+	search   <-chan struct{} // closed when the last whole search has ended
+	began    time.Time
+	freshFor time.Duration // after began
+}
+
+// userDirs has directories, and files that lie loose in a shared directory.
+type userDirs map[int]map[string]bool
+
+// of returns the directories of some users. The search goes on after ctx has ended. It enters only what mayEnter() allows.
+func (u *UserDirs) of(ctx context.Context, users []int, isAsked bool, mayEnter func(dir string) bool) (dirs []string, isWhole bool) {
+	search, needsTop := u.begin(isAsked, mayEnter)
+	if needsTop || isAsked {
+		u.explore(ctx, trap.UsualParents(), storage.Levels(2), false, mayEnter, userDirs{})
+	}
+	isWhole = async.Closed(search) || isAsked && async.Receive(ctx, search)
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	for _, uid := range users {
+		dirs = slices.AppendSeq(dirs, maps.Keys(u.found[uid]))
+	}
+	return trap.Outermost(dirs), isWhole
+}
+
+// begin starts a whole search if one is due.
+func (u *UserDirs) begin(isAsked bool, mayEnter func(string) bool) (search <-chan struct{}, needsTop bool) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	age := time.Since(u.began)
+	isDue := age > wholeSearchEvery || isAsked && age > u.freshFor
+	if u.search == nil || async.Closed(u.search) && isDue {
+		u.began = time.Now()
+		u.search = async.Go(func() { u.searchWhole(mayEnter) })
+	}
+	needsTop = time.Since(u.topAt) > topSearchEvery
+	if needsTop {
+		u.topAt = time.Now()
+	}
+	return u.search, needsTop
+}
+
+// searchWhole asks for the owners of directories first, because those are few, and tell nearly all.
+func (u *UserDirs) searchWhole(mayEnter func(string) bool) {
+	found := userDirs{}
+	for _, withFiles := range []bool{false, true} {
+		u.explore(context.Background(), []string{"/"}, storage.Whole(), withFiles, mayEnter, found)
+	}
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.found = found
+	u.freshFor = freshFactor * time.Since(u.began)
+}
+
+// explore adds to found, and at once to what other goroutines see.
+func (u *UserDirs) explore(ctx context.Context, tops []string, reach storage.Reach, withFiles bool, mayEnter func(string) bool, found userDirs) {
+	tops = slices.DeleteFunc(tops, func(top string) bool { return top != "/" && !mayEnter(top) })
+	storage.Explore(ctx, tops, reach, func(path string, entry fs.DirEntry) (enter bool) {
+		if entry.IsDir() && !mayEnter(path) || !entry.IsDir() && !(withFiles && entry.Type().IsRegular()) {
+			return false
+		}
+		info, err := entry.Info()
+		if err != nil {
+			return false
+		}
+		uid := disk.Owner(info)
+		if uid == 0 {
+			const othersMayEnter = 0o011
+			return info.Mode()&othersMayEnter != 0
+		}
+		if parent := filepath.Dir(path); !entry.IsDir() && !found.has(uid, parent) && !trap.IsSharedDir(parent) {
+			path = parent
+		}
+		if found.add(uid, path) {
+			u.share(uid, path)
+		}
+		return true
+	})
+}
+
+func (u *UserDirs) share(uid int, path string) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.found == nil {
+		u.found = userDirs{}
+	}
+	u.found.add(uid, path)
+}
+
+func (d userDirs) has(uid int, path string) bool {
+	for ; path != "/" && path != "."; path = filepath.Dir(path) {
+		if d[uid][path] {
+			return true
+		}
+	}
+	return false
+}
+
+// add reports whether the path is new.
+func (d userDirs) add(uid int, path string) bool {
+	if d.has(uid, path) {
+		return false
+	}
+	if d[uid] == nil {
+		d[uid] = map[string]bool{}
+	}
+	d[uid][path] = true
+	parent := filepath.Dir(path)
+	siblings := slices.DeleteFunc(slices.Collect(maps.Keys(d[uid])), func(other string) bool { return filepath.Dir(other) != parent })
+	if len(siblings) > siblingsMax && !trap.IsSharedDir(parent) {
+		for _, sibling := range siblings {
+			delete(d[uid], sibling)
+		}
+		d.add(uid, parent)
+	}
+	return true
+}

@@ -103,8 +103,12 @@ func searchLogins(earlier map[uint64]cgroup.Dir) (found map[cgroup.Dir][]Login, 
 func allLogins() (all []Login) {
 	for _, root := range userSlices {
 		for _, user := range childrenNamed(root, "user-") {
-			for _, session := range childrenNamed(user, "session-") {
-				all = append(all, Login(session))
+			for _, d := range user.Children() {
+				if strings.HasPrefix(d.Name(), "user@") {
+					all = append(all, scopesIn(d)...)
+				} else if Login(d).isSession() {
+					all = append(all, Login(d))
+				}
 			}
 		}
 	}
@@ -121,16 +125,25 @@ func (l Login) owner() (app cgroup.Dir, known bool) {
 	if slices.Contains(pids, os.Getpid()) { // a person has started this node, which has an app's mark while it forks
 		return "", true
 	}
-	for _, pid := range pids {
-		if mark, ok := markOn(pid); ok {
-			known = true
-			if app = mark.owner(); app != "" {
-				break
-			}
-		}
+	if !l.isSession() {
+		return ownerOfScope(pids)
 	}
-	return app, known
+	for _, pid := range pids {
+		app, isRead := appOf(pid)
+		if app != "" {
+			return app, true
+		}
+		known = known || isRead
+	}
+	if !known {
+		return "", false
+	}
+	// su may have left only a daemon that has replaced both its slack and its environment.
+	return labelIn(strings.Split(l.state(), "\n"), "DESKTOP=").owner(), true
 }
+
+// isSession is false for a scope of the user's own systemd.
+func (l Login) isSession() bool { return strings.HasPrefix(cgroup.Dir(l).Name(), "session-") }
 
 // state returns logind's file about the login, or "".
 func (l Login) state() string {
@@ -163,10 +176,15 @@ func (l Login) mayBeOpening(pids []int) bool {
 
 func (l Login) moveTo(app cgroup.Dir) {
 	pids := l.Processes()
-	if len(pids) == 0 || l.mayBeOpening(pids) {
+	if len(pids) == 0 {
 		return
 	}
-	l.keepOpen(app)
+	if l.isSession() {
+		if l.mayBeOpening(pids) {
+			return
+		}
+		l.keepOpen(app)
+	}
 	_ = app.Create(0o755) // systemd removes the cgroup of a unit whose start has left it empty
 	for _, pid := range pids {
 		_ = app.Add(pid) // a kill also reaches what stays outside

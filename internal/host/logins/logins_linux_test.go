@@ -8,8 +8,12 @@ import (
 	"runtime"
 	"slices"
 	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/regent/regent/internal/host/cgroup"
+	"github.com/regent/regent/internal/host/procinfo"
 )
 
 // withLogind replaces the directories of systemd and of the marks with ordinary ones.
@@ -37,8 +41,9 @@ func loginOf(t *testing.T, id string, pids ...any) Login {
 }
 
 // startMarked returns a process that has inherited the mark.
-func startMarked(t *testing.T, m Mark) int {
+func startMarked(t *testing.T, m Mark, env ...string) int {
 	cmd, started := exec.Command("sleep", "1000"), make(chan error)
+	cmd.Env = env
 	go func() {
 		runtime.LockOSThread() // the thread ends with this goroutine, so no other one gets the mark
 		m.Set()
@@ -54,6 +59,10 @@ func startMarked(t *testing.T, m Mark) int {
 	if _, known := markOn(cmd.Process.Pid); !known {
 		t.Skip("SKIPPED: this needs CAP_SYS_NICE")
 	}
+	for procinfo.CommandLine(cmd.Process.Pid) == "" { // a new process gets its arguments a moment after its start
+		time.Sleep(time.Millisecond)
+	}
+	time.Sleep(20 * time.Millisecond) // start times count in ticks of 10 ms
 	return cmd.Process.Pid
 }
 
@@ -125,5 +134,68 @@ func TestLoginBelongsToTheAppThatHasOpenedIt(t *testing.T) {
 	loginOf(t, "c1")
 	if Fetch(app) {
 		t.Error("an empty login counts")
+	}
+}
+
+func TestALoginThatHasLostItsSlackIsKnownByItsLabel(t *testing.T) {
+	withLogind(t)
+	app := cgroup.Dir(t.TempDir()).Child("app")
+	mark := ClaimMark(app)
+	inEnvironment := loginOf(t, "c1", startMarked(t, 1, mark.Label(nil)...))
+	inLogind := loginOf(t, "c2", startMarked(t, 1))
+	put(t, filepath.Join(sessionsDir, "c2"), fmt.Sprintf("UID=1000\nDESKTOP=regent-%d\n", mark))
+	loginOf(t, "person", startMarked(t, 1, "XDG_SESSION_DESKTOP=gnome"))
+	put(t, filepath.Join(sessionsDir, "person"), "UID=1000\nDESKTOP=gnome\n")
+	if found := All(); len(found) != 1 || !slices.Equal(found[app], []Login{inEnvironment, inLogind}) {
+		t.Errorf("found %v, want only c1 and c2", found)
+	}
+	own := []string{"XDG_SESSION_DESKTOP=kiosk"}
+	if got := mark.Label(own); !slices.Equal(got, own) {
+		t.Errorf("an app's own value has become %v", got)
+	}
+}
+
+func TestAScopeOfTheUsersSystemdBelongsToTheAppOfItsOldestProcess(t *testing.T) {
+	withLogind(t)
+	app := cgroup.Dir(t.TempDir()).Child("app")
+	person := startMarked(t, 0)
+	marked := startMarked(t, ClaimMark(app))
+	scope := func(path string, pids ...any) Login {
+		l := filepath.Join(string(userSlices[0]), "user-1000.slice/user@1000.service", path)
+		put(t, l+"/cgroup.procs", fmt.Sprintln(pids...))
+		return Login(l)
+	}
+	pane := scope("app.slice/app-tmux.slice/tmux-spawn-1.scope", marked)
+	scope("app.slice/visited.scope", marked, person)
+	scope("init.scope", marked)
+	if found := All(); len(found) != 1 || !slices.Equal(found[app], []Login{pane}) {
+		t.Fatalf("found %v, want only %s", found, pane)
+	}
+	put(t, string(app)+"/cgroup.procs", "")
+	if !Fetch(app) || !slices.Equal(app.Members(), []int{marked}) {
+		t.Error("the pane was not moved")
+	}
+}
+
+func TestAMarkHoldsInSpiteOfARealTimePolicy(t *testing.T) {
+	const mark = Mark(firstMark)
+	var refusal error
+	var wasRealTime bool
+	var slack int
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		runtime.LockOSThread() // the thread ends with this goroutine
+		refusal = unix.SchedSetAttr(0, &unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_RR, Priority: 1}, 0)
+		wasRealTime = IsRealTime()
+		mark.Set()
+		slack, _ = unix.PrctlRetInt(unix.PR_GET_TIMERSLACK, 0, 0, 0, 0)
+	}()
+	<-done
+	if refusal != nil {
+		t.Skip("SKIPPED: this needs a real-time policy:", refusal)
+	}
+	if !wasRealTime || Mark(slack) != mark {
+		t.Errorf("real-time: %v; the slack is %d, want %d", wasRealTime, slack, mark)
 	}
 }

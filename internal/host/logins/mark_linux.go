@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 
 	"golang.org/x/sys/unix"
 
@@ -89,11 +90,53 @@ func claimedMarks() (all []Mark) {
 	return all
 }
 
-// Set marks the present thread, and all that it starts or executes.
+// Set marks the present thread, and all that it starts or executes. If a real-time policy prevents that, the thread leaves it.
 func (m Mark) Set() {
-	if m != 0 {
-		_ = unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(m), 0, 0, 0)
+	if m == 0 || m.trySet() {
+		return
 	}
+	policy, err := unix.SchedGetAttr(0, 0)
+	if err != nil {
+		return // the label still marks the app
+	}
+	policy.Policy, policy.Priority = unix.SCHED_NORMAL, 0
+	if unix.SchedSetAttr(0, policy, 0) == nil {
+		m.trySet()
+	}
+}
+
+// trySet reads the slack back, because Linux 6.11 and later ignore it for a real-time thread, without an error.
+func (m Mark) trySet() bool {
+	_ = unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(m), 0, 0, 0)
+	slack, _ := unix.PrctlRetInt(unix.PR_GET_TIMERSLACK, 0, 0, 0, 0)
+	return Mark(slack) == m
+}
+
+// IsRealTime reports whether the present thread has a policy that Set may have to leave.
+func IsRealTime() bool {
+	policy, err := unix.SchedGetAttr(0, 0)
+	return err == nil && policy.Priority > 0
+}
+
+// labelIn returns the mark in an environment or in logind's file about a login, or 0.
+func labelIn(lines []string, key string) Mark {
+	for _, line := range lines {
+		if number, ok := strings.CutPrefix(line, key+labelPrefix); ok {
+			m, _ := strconv.Atoi(number)
+			return Mark(m)
+		}
+	}
+	return 0
+}
+
+// appOf returns the cgroup whose mark a process has, or "". It is not known if the process has ended.
+func appOf(pid int) (app cgroup.Dir, known bool) {
+	slack, known := markOn(pid)
+	if app := slack.owner(); app != "" {
+		return app, true
+	}
+	app = labelIn(procinfo.Environment(pid), labelVariable).owner()
+	return app, known || app != ""
 }
 
 // markOn returns the timer slack of a process. For another process than the caller, that needs CAP_SYS_NICE.

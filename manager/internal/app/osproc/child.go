@@ -86,7 +86,7 @@ func startChild(start func(c *child, stdio []*os.File) error) (*child, error) {
 
 // startDirectly executes a command at once, without an exec helper.
 func (c *child) startDirectly(call execCall, stdio []*os.File, sys *syscall.SysProcAttr) (err error) {
-	attr := &os.ProcAttr{Dir: call.Dir, Env: call.Env, Files: stdio, Sys: sys}
+	attr := &os.ProcAttr{Dir: call.Dir, Env: call.Mark.Label(call.Env), Files: stdio, Sys: sys}
 	setDeathSignal(attr.Sys)
 	samehost.Unprotected(func() {
 		samehost.OwnChild(func() int {

@@ -28,6 +28,9 @@ func (r *Runner) startInCgroup(i *run.Instance, s run.Start, call execCall) (c *
 	if !r.Command.body().allowsShortcuts() || len(call.IDs) > 0 || r.Command.Limits != (policy.Limits{}) || int64(samehost.Boottime()) < helpersOnlyUntil.Load() {
 		return nil, nil
 	}
+	if logins.IsRealTime() { // the mark would cost a thread of the node its policy
+		return nil, nil
+	}
 	if samehost.AwaitDiskOrUndo(i.Ending(), math.MaxInt64, call.openFiles, func() {}) != nil {
 		return nil, nil
 	}

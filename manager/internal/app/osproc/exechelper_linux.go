@@ -123,7 +123,7 @@ func becomeCommand(call execCall, parent int, socket io.Writer) {
 	}
 	call.Mark.Set()
 	_, _ = fmt.Fprintf(socket, "%c", stepExec)
-	err := syscall.Exec(call.Path, call.Args, call.Env)
+	err := syscall.Exec(call.Path, call.Args, call.Mark.Label(call.Env))
 	_, _ = fmt.Fprintf(socket, "%d", err)
 }
 

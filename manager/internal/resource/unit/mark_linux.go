@@ -28,6 +28,11 @@ func markLine(name string) string {
 	return fmt.Sprintf("TimerSlackNSec=%d\n", mark)
 }
 
+// withLabel adds the mark to the variables of a unit. Only this form of it survives a real-time policy.
+func withLabel(name string, env []string) []string {
+	return logins.ClaimMark(samehost.Unit(name).Service()).Label(env)
+}
+
 // unmarkedLogins returns the logins of a unit that was started before it became an app. Only their parents lead to them, so
 // call it before the stop.
 func unmarkedLogins(st service.State) []logins.Login {

@@ -32,7 +32,7 @@ func (in StandIn) Run(env []string, started func(pid int, failure string), chang
 		go systemd.Tether(samehost.Unit(name).Processes)
 	}
 	k := Keeper{App: in.App, Log: slog.Default(), Remark: func(trouble.Trouble) {}}
-	lock, err := openGate(ctx, k, env)
+	lock, err := openGate(ctx, k, withLabel(name, env))
 	if err != nil {
 		endJournal()
 		started(0, err.Error())

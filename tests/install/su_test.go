@@ -35,11 +35,17 @@ func TestWorkOfAnotherUserStaysWithItsApp(t *testing.T) {
 		daemon: {command: [sh, -c, "runuser -l shop -c 'setsid work daemon >/dev/null 2>&1 &'; exec sleep infinity"], stop: {timeout: 1m}, cleanup: {command: [su, -, shop, -c, "sleep 777 >/dev/null 2>&1 &"], timeout: 10s}}
 		sudo: {command: [sudo, -i, -u, shop, work, sudo], user: tester, stop: {timeout: 1m}}
 		unit: {unit: unit.service}
-		main: {unit: main.service}`,
+		main: {unit: main.service}
+		slack: {command: [sh, /run/slack], stop: {timeout: 1m}}`,
 		"unit.service\n[Service]\nExecStart=/usr/local/bin/log-in unit",
 		"main.service\n[Service]\nExecStart=/bin/sh /run/main")
-	apps := []string{"script", "daemon", "sudo", "unit", "main"}
-	m.asRoot(t, shopWork+`echo 'exec su - shop -c "work main"' >/run/main`)
+	apps := []string{"script", "daemon", "sudo", "unit", "main", "slack"}
+	m.asRoot(t, shopWork+`echo 'exec su - shop -c "work main"' >/run/main
+		cat >/run/slack <<-'END'
+		echo 1 >/proc/self/timerslack_ns # like a real-time policy, which not each machine allows
+		su - shop -c 'setsid env -i /usr/local/bin/work slack >/dev/null 2>&1 &'
+		exec sleep infinity
+		END`)
 
 	t.Log("the node also stops the work of a unit that ran before it became an app")
 	m.asRoot(t, "systemctl start unit")
@@ -57,7 +63,7 @@ func TestWorkOfAnotherUserStaysWithItsApp(t *testing.T) {
 	m.asRoot(t, "ps -C cat -o cgroup= | grep -q user-$(id -u shop).slice/session-")
 
 	t.Log("a planned stop gives the work its signal and its time, and a cleanup leaves nothing either")
-	m.asRoot(t, "for app in "+strings.Join(apps, " ")+"; do regent stop $app & done; wait; cd /run/shop; ls script.saved daemon.saved sudo.saved")
+	m.asRoot(t, "for app in "+strings.Join(apps, " ")+"; do regent stop $app & done; wait; cd /run/shop; ls script.saved daemon.saved sudo.saved slack.saved")
 	m.run(t, noWork)
 	m.awaits(t, "! ps -C cat -o cgroup= | grep user-$(id -u shop).slice", "")
 }

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -136,7 +137,24 @@ func appOf(pid int) (app cgroup.Dir, known bool) {
 		return app, true
 	}
 	app = labelIn(procinfo.Environment(pid), labelVariable).owner()
+	if app == "" && known && slack == 0 { // a real-time policy, and a script that clears its environment
+		app = appOfParent(pid)
+	}
 	return app, known || app != ""
+}
+
+// appOfParent reads the cgroups of all apps, so it is the last resort.
+func appOfParent(pid int) cgroup.Dir {
+	p, err := procinfo.StatOf(pid)
+	if err != nil {
+		return ""
+	}
+	for _, m := range claimedMarks() {
+		if app := m.owner(); slices.Contains(app.Processes(), p.Parent) {
+			return app
+		}
+	}
+	return ""
 }
 
 // markOn returns the timer slack of a process. For another process than the caller, that needs CAP_SYS_NICE.

@@ -220,6 +220,7 @@ func decodeApp(key policy.Key, value []byte) (r *policy.AppRecord, err error) {
 	}
 	r.Stranded.Dirs = slices.Concat(r.Stranded.Dirs)
 	r.Unfiled = slices.Concat(r.Unfiled)
+	r.Escaped.Guests = slices.Concat(r.Escaped.Guests)
 	r.Ended, r.Failbacks = slices.Concat(r.Ended), slices.Concat(r.Failbacks) // nil if empty
 	return r, nil
 }

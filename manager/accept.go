@@ -35,7 +35,7 @@ func (n *Node) acceptData(ctx context.Context, name policy.App) error {
 			return service.Errorf(service.CodeUnavailable, "%v", err)
 		}
 	}
-	if len(members) == 0 && len(a.Stranded) == 0 { // the state machine accepts the loss of stranded state
+	if len(members) == 0 && !a.IsHeld() { // the state machine accepts the loss of stranded state
 		return service.Errorf(service.CodeRefused, "%s has no data and no mount with a stamp on %s", name, n.Name())
 	}
 	return nil

@@ -66,6 +66,12 @@ func lossText(doc *status.Document, a *status.App, on node.Name) (text string) {
 			text += status.OneLine(fmt.Sprintf("%s: %s", member.Name, trouble.MayNotOpen(db))) + ".\n"
 		}
 	}
+	if a.Escaped.IsSet() {
+		text += fmt.Sprintf("%s would start on %s. Unless that work has ended, it then runs twice.\n", a.Name, on)
+		if len(a.Stranded) == 0 && explain.Lag(c) == 0 && !a.IsCopied() {
+			return text
+		}
+	}
 	if len(a.Stranded) > 0 {
 		return text + fmt.Sprintf("%s would start on %s without that state, which stays on %s. Nothing brings it back by itself.\n", a.Name, on, a.DataOn)
 	}

@@ -15,7 +15,6 @@ import (
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
-	"github.com/regent/regent/policy/trouble"
 	"github.com/regent/regent/policy/voters"
 )
 
@@ -100,7 +99,11 @@ func (o *Order) DrainPlan() (text string, _ error) {
 		return text, failure("drain", "the drain would be refused").WithHint(fmt.Sprintf("to see why, run: regent why %s. To stop such apps, add --force", cause))
 	}
 	if staying := explain.StaysWithData(doc, o.Node); !o.Force && !o.LoseData && staying != nil {
-		return text, failure("drain", "some apps would stay").WithHint(trouble.MoveWithoutLoss(explain.Mover(doc, staying)) + ". To accept the loss, add --lose-data")
+		overrule := ". To accept the loss, add --lose-data"
+		if staying.Escaped.IsSet() {
+			overrule = ". To move it as it is, end its work yourself, and add --lose-data"
+		}
+		return text, failure("drain", "some apps would stay").WithHint(explain.MoveWithoutLoss(doc, staying) + overrule)
 	}
 	return text, nil
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/status"
-	"github.com/regent/regent/policy/trouble"
 )
 
 // Preview says what an action will do. Besides the checks of Prepare, its Refusal covers what a node would refuse,
@@ -82,7 +81,8 @@ func (c Client) Confirm(ctx context.Context, a explain.Action, seal string) (*Co
 	case p.LosesData && !a.LoseData && a.Verb == VerbAccept:
 		return nil, errors.New("nothing was done, because you have not accepted the loss of data")
 	case p.LosesData && !a.LoseData:
-		return nil, fmt.Errorf("nothing was done, because you have not accepted the loss of data. %s", trouble.ToMoveData(explain.Mover(doc, doc.FindApp(a.App)), a.App, a.Node))
+		app := doc.FindApp(a.App)
+		return nil, fmt.Errorf("nothing was done, because you have not accepted the loss of data. %s", explain.ToMove(app, explain.Mover(doc, app), a.Node))
 	}
 	a.LoseData = p.LosesData // the person can accept only a loss that the preview has named
 	seen := slices.Concat(p.Steps, p.Notes, []string{p.Warning})

@@ -27,6 +27,7 @@ type Steering struct {
 	FailsAlone bool // this node fails a check "eligible" that the owner passes
 
 	Stranded policy.Stranded // as in the app's record
+	Escaped  policy.Escaped  // the same, if it holds the app on this node
 	Unfiled  policy.Unfiled  // the same
 	RanLast  node.Name       // only with Unfiled: the owner, or else the node that has released the app
 }
@@ -36,7 +37,7 @@ func (s Steering) Equal(o Steering) bool {
 	return s.Looks == o.Looks && s.Owns == o.Owns && s.Highest == o.Highest && s.Round == o.Round && s.FailsAlone == o.FailsAlone &&
 		slices.Equal(s.Nodes, o.Nodes) && slices.Equal(s.Failed, o.Failed) &&
 		slices.Equal(s.Reachable, o.Reachable) && slices.Equal(s.Worse, o.Worse) && s.Stranded.Equal(o.Stranded) &&
-		slices.Equal(s.Unfiled, o.Unfiled) && s.RanLast == o.RanLast
+		slices.Equal(s.Unfiled, o.Unfiled) && s.RanLast == o.RanLast && s.Escaped.Equal(o.Escaped)
 }
 
 // Copy is the copy of another node.

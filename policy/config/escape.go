@@ -98,8 +98,17 @@ func (c call) detaches() bool {
 	return false
 }
 
+func (c call) managesContainers() bool {
+	return slices.Contains([]string{"docker", "docker-compose", "nerdctl", "podman", "podman-compose"}, c.program())
+}
+
+// staysWithWork reports whether the call has a process for as long as its work runs. See ClientOf.
+func (c call) staysWithWork() bool {
+	return c.escape().KeepsGuests() || c.managesContainers() && c.hasVerb("run", "up", "exec", "attach", "watch") && !c.detaches()
+}
+
 func (c call) leavesContainer() bool {
-	if !slices.Contains([]string{"docker", "docker-compose", "nerdctl", "podman", "podman-compose"}, c.program()) {
+	if !c.managesContainers() {
 		return false
 	}
 	return c.hasVerb("start") || c.hasVerb("run", "up") && c.detaches()

@@ -24,8 +24,8 @@ var (
 	loopEnd    = regexp.MustCompile(`\bdone\b`)
 )
 
-// FindEscapeInScript is more careful than FindEscape, because a script often prepares its work with such a program.
-// A call counts if it leaves a container running, or if it is the script's last work.
+// FindEscapeInScript finds the calls that may detach at once, so that no look at the app's processes sees them. A script
+// often prepares its work with such a call. So it counts only if it leaves a container running, or if it is the last work.
 func FindEscapeInScript(text string) Escape {
 	text = withoutHereDocuments(text)
 	for _, c := range callsInScript(text) {
@@ -35,16 +35,18 @@ func FindEscapeInScript(text string) Escape {
 	}
 	calls := callsInScript(besideWork.ReplaceAllString(text, "$1 "))
 	for i, c := range calls {
+		if c.escape() == "" || c.staysWithWork() {
+			continue
+		}
 		isWork := func(other call) bool {
 			return other.program() != c.program() && !aroundWork.MatchString(other.program())
 		}
 		isLast := !slices.ContainsFunc(calls[i+1:], isWork)
-		if c.endsByItself() { // it may only report or poll
+		if c.endsByItself() { // it may only report or poll. But the command of ssh can detach too
 			isLast = !slices.ContainsFunc(calls, isWork) && !loopEnd.MatchString(text)
 		}
-		isExecuted := i > 0 && calls[i-1].word == "exec" && slices.Contains(calls[i-1].args, c.word)
-		if e := c.escape(); e != "" && (isExecuted || isLast) {
-			return e
+		if isLast {
+			return c.escape()
 		}
 	}
 	return ""

@@ -158,7 +158,7 @@ func previewTakeover(d *status.Document, p *Preview, a *status.App, to node.Name
 	default:
 		p.Apps = a.Group()
 		if a.Candidates[i].Incomplete {
-			p.LosesData, p.Warning = true, wouldLose(a, to)+". "+trouble.MoveWithoutLoss(Mover(d, a))
+			p.LosesData, p.Warning = true, wouldLose(a, to)+". "+MoveWithoutLoss(d, a)
 		} else if a.Node != "" && Copier(d, a) == trouble.ByRegent {
 			p.add("the data is copied to %s before the stop, and the rest after it. If that fails, %s stays on %s", to, a.Name, a.Node)
 		}
@@ -360,7 +360,12 @@ func StepsOfDrain(d *status.Document, o policy.Order) (steps []string, cause pol
 			if len(a.Stranded) > 0 {
 				cause = "the other nodes lack its state in " + strings.Join(a.Stranded, ", ")
 			}
+			if a.Escaped.IsSet() {
+				cause = trouble.MayStillRun(a.Escaped.Escaped)
+			}
 			p.add("%s would %s: %s", a.Name, fate, cause)
+		case headOf(d, a).Candidate(next).Incomplete && a.Escaped.IsSet():
+			p.add("%s would move to %s, although %s", a.Name, next, trouble.MayStillRun(a.Escaped.Escaped))
 		case headOf(d, a).Candidate(next).Incomplete:
 			p.add("%s would move to %s, and lose its latest data, because that copy is incomplete", a.Name, next)
 		case next == "" && headOf(d, a).BlocksDrain[n] == "":

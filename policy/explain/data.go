@@ -50,9 +50,9 @@ func dataLines(a *status.App, by trouble.Copier) []string {
 	switch {
 	case a.LastExit != nil && a.LastExit.Node != a.DataOn && a.Node == "": // the holder may well run it
 	case a.State == status.AppBackoff, a.State == status.AppFailed, a.Cause == status.CauseEnded, a.Cause == status.CauseCleanup:
-		return []string{loss + ". " + trouble.ToAcceptLoss(a.Name, to)}
+		return []string{loss + ". " + toAccept(a, to)}
 	case a.Node != "" && a.Check+a.Ineligible != "":
-		return []string{loss + ". " + trouble.ToMoveData(orNobody(a, by), a.Name, to)}
+		return []string{loss + ". " + ToMove(a, orNobody(a, by), to)}
 	}
 	return nil
 }
@@ -66,6 +66,9 @@ func withCompleteData(a *status.App) *status.App {
 
 // wouldLose says what a start on node n costs.
 func wouldLose(a *status.App, n node.Name) string {
+	if a.Escaped.IsSet() {
+		return trouble.WouldRunTwice(a.Name, n, a.Escaped.Escaped)
+	}
 	if len(a.Stranded) > 0 {
 		return trouble.WouldLeave(a.Name, n, a.DataOn, a.Stranded)
 	}
@@ -86,11 +89,11 @@ func Mover(d *status.Document, a *status.App) trouble.Copier { return orNobody(a
 func strandedRule(a *status.App) string {
 	to := bestIncomplete(a)
 	switch {
-	case len(a.Stranded) == 0:
+	case !a.IsHeld():
 	case a.Cause == status.CauseStaysWithData:
-		return status.OneLine(wouldLose(a, to) + ", so it stays there. " + trouble.ToMoveData(trouble.ByNobody, a.Name, to))
+		return status.OneLine(wouldLose(a, to) + ", so it stays there. " + ToMove(a, trouble.ByNobody, to))
 	case a.Cause == status.CauseAwaitsData:
-		return status.OneLine(wouldLose(a, to) + ", so it waits for that node. " + trouble.ToAcceptLoss(a.Name, to))
+		return status.OneLine(wouldLose(a, to) + ", so it waits for that node. " + toAccept(a, to))
 	}
 	return ""
 }

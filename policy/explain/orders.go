@@ -39,6 +39,8 @@ func orderRule(a *status.App, d *status.Document) string {
 		return fmt.Sprintf("%s. It stays stopped, also when nodes restart. To start it, run: regent start %s", a.Order.Sentence(d.Zone), a.Name)
 	case a.StoppedBy != "" && a.Cause == status.CauseStopped:
 		return fmt.Sprintf("%s was stopped at %s %s. To start it, run: regent start %[1]s", a.Name, d.TimeText(a.Since), a.StoppedBy)
+	case isPausedWithoutData(a) && a.Escaped.IsSet():
+		return status.OneLine(wouldLose(a, bestIncomplete(a)) + ". " + toAccept(a, bestIncomplete(a)))
 	case isPausedWithoutData(a) && !slices.ContainsFunc(a.Candidates, func(c status.Candidate) bool { return isReady(c) && !c.Incomplete }):
 		return pausedLossRule(a, d)
 	case a.Cause == status.CausePaused:

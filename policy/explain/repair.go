@@ -73,6 +73,9 @@ func previewAccept(p *Preview, a *status.App, n node.Name) {
 	p.add("the data on %s becomes the current data of %s, and the next start is there", n, a.Name)
 	p.add("the data of all other nodes counts as old, until it has been copied again")
 	p.Warning = fmt.Sprintf("%s loses whatever it has written that the data on %s lacks", a.Name, n)
+	if a.Escaped.IsSet() {
+		p.Warning = wouldLose(a, n)
+	}
 	p.LosesData = true
 }
 

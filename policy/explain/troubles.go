@@ -53,6 +53,7 @@ func appTroubles(d *status.Document, a *status.App) trouble.List {
 	f := finder{Document: d}
 	f.outage(a)
 	f.remarks(func(r status.Remark) bool { return r.App == a.Name })
+	f.escapedWork(a)
 	f.checks(a)
 	f.crashes(a)
 	f.runs(a)

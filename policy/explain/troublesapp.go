@@ -87,6 +87,8 @@ func (f *finder) outageWords(a *status.App) string {
 		return but + fmt.Sprintf("its data on %s is refused", a.Node)
 	case a.State == status.AppBackoff:
 		return but + "it has crashed, and waits for its next attempt"
+	case a.Cause == status.CauseAwaitsData && a.Escaped.IsSet():
+		return but + trouble.MayStillRun(a.Escaped.Escaped)
 	case a.Cause == status.CauseAwaitsData:
 		return but + fmt.Sprintf("it waits for %s, which has its latest data", a.DataOn)
 	case a.Cause == status.CauseEnded:

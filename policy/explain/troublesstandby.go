@@ -19,7 +19,7 @@ func (f *finder) unableStandbys(a *status.App) {
 		kind = trouble.CandidateUnable
 	}
 	for _, s := range UnableStandbys(a) {
-		if f.repeatsFailure(a, s.Candidate) {
+		if f.repeatsFailure(a, s.Candidate) || a.Escaped.IsSet() && s.Standing == status.StandingIncomplete {
 			continue
 		}
 		if RepeatsRehearsal(s.Candidate) || copiesExplain(f.Document, a, s.Candidate) || f.stateExplains(a, s.Candidate) {

@@ -9,6 +9,7 @@ import (
 	"github.com/regent/regent/policy/machine/internal/crashes"
 	"github.com/regent/regent/policy/machine/internal/fitness"
 	"github.com/regent/regent/policy/machine/internal/sorted"
+	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/standby"
 )
 
@@ -44,10 +45,12 @@ type app struct {
 	haltCheck    haltCheck
 	setback
 	fitness      fitness.State
-	data         appdata.Report // see DataChecked
-	found        *stateLook     // see StateFound; nil: this node has not looked under its claim
-	looksUnder   policy.Nonce   // the claim to which found belongs
-	differs      bool           // see SettingsCompared
+	data         appdata.Report  // see DataChecked
+	found        *stateLook      // see StateFound; nil: this node has not looked under its claim
+	escaped      *policy.Escaped // see EscapeFound; nil: this node has had no news under its claim
+	finder       node.Name       // this node, once found or escaped is set
+	looksUnder   policy.Nonce    // the claim to which found belongs
+	differs      bool            // see SettingsCompared
 	recheck      recheck
 	holderData   appdata.Report   // the last report of another node that had the data; it outlasts that node
 	sawCopy      bool             // some report has depended on a holder; without one, anyHolder need not search them
@@ -250,6 +253,7 @@ func (m *Machine) write(a *app, op Op, change func(*policy.AppRecord)) *request 
 		rec.Order = a.last.Order // the order must not be carried out again
 		rec.Stranded = a.last.Stranded
 		rec.Unfiled = a.last.Unfiled
+		rec.Escaped = a.last.Escaped
 	}
 	old := rec
 	if m.follows(a) { // the member must not carry the order out again when it leaves the group
@@ -273,6 +277,7 @@ func (m *Machine) appWriteAccepted(r *request, value policy.Record) {
 		a.claim, a.failover.confirmed, a.hasClaimed = r.claim, m.now, true
 		a.take, a.asked = takeNone, false
 		a.found, a.looksUnder = nil, r.claim.nonce
+		a.escaped = nil
 		m.heartbeat.changed = a.fitness.Retrying() || m.heartbeat.changed
 		if r.claim.trial.home.Empty() { // a rehearsal moves no app for good
 			a.fitness.StepForward()

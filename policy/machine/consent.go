@@ -9,6 +9,7 @@ import (
 	"github.com/regent/regent/policy/appdata"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // When does the end of a pause or of a drain need the operator's consent? Whenever it lets an app come to start on an
@@ -92,6 +93,9 @@ func (m *facts) refuseToRelease(losses []dataLoss, command string) *Refusal {
 
 func (m *facts) refuseOneLoss(h holding, n node.Name, command string) *Refusal {
 	loss := h.wouldLose(n)
+	if h.escaped().IsSet() {
+		return refuse(RefuseLosesData, "nothing has changed, because %s. %s", loss, trouble.ToOverruleEscape(command+" --lose-data"))
+	}
 	if m.dataOn(h.app, n).State == appdata.Pending {
 		loss = fmt.Sprintf("%s has not checked its data yet, so %s may lose its latest writes on %s", n, h.app.App, h.holder)
 	}

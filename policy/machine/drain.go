@@ -251,7 +251,12 @@ func (m *facts) refuseToLeaveData(n node.Name, staying []*app) *Refusal {
 	k := m.keepingOf(staying[0])
 	advice := cmp.Or(k.whyBehind(m.bestIncomplete(k.head)), trouble.MoveWithoutLoss(k.copier()))
 	cause := "the other nodes have only incomplete copies, so a move would lose data"
-	if to := m.bestIncomplete(k.head); m.strandedOn(k.head, to).isStranded {
+	to := m.bestIncomplete(k.head)
+	if h := m.strandedOn(k.head, to); h.escaped().IsSet() {
+		return refuse(RefuseLosesData, "%s is drained, but keeps %s: %s. %s. %s", n, status.JoinFirst(names(staying), 10, ", "),
+			h.wouldLose(to), trouble.ToMendEscape, trouble.ToOverruleEscape("regent drain "+string(n)+" --lose-data"))
+	}
+	if m.strandedOn(k.head, to).isStranded {
 		cause = m.strandedOn(k.head, to).wouldLose(to)
 		advice = trouble.MoveWithoutLoss(trouble.ByNobody)
 	}

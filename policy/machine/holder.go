@@ -350,6 +350,9 @@ func (m *facts) refuseLoss(a *app, n node.Name) *Refusal {
 		return nil
 	}
 	loss := lacked[0].wouldLose(n)
+	if lacked[0].escaped().IsSet() {
+		return m.refuseSecondRun(a, n, loss)
+	}
 	if lacked[0].isStranded && m.liveOwner(a) != "" {
 		return refuse(RefuseLosesData, "%s. %s", loss, trouble.ToMoveData(trouble.ByNobody, a.App, n))
 	}

@@ -169,6 +169,8 @@ func (m *display) standing(a *app, n, chosenNode node.Name, cause status.Cause, 
 		stranded = m.strandedOn(a, n)
 	}
 	switch {
+	case stranded.escaped().IsSet():
+		return s, trouble.MayStillRun(stranded.escaped())
 	case stranded.isProven(), stranded.isQuestion && !standsBy:
 		return s, trouble.Lacks(stranded.holder, stranded.dirs())
 	case standsBy && owner == "":

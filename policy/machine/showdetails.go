@@ -249,6 +249,7 @@ func (m *display) addGroups(all []status.App) {
 		s.Candidates, s.Next, s.DataOn = withCopiesOf(s, head.Candidates), head.Next, head.DataOn
 		s.Stranded = head.Stranded
 		s.StrandedUnproven = head.StrandedUnproven
+		s.Escaped = head.Escaped
 		if s.Cause == status.CauseStuck && head.State != status.AppRunning { // the head waits for that process
 			head.State, head.Cause, head.Error = s.State, s.Cause, a.blame(s.Error)
 		}
@@ -293,6 +294,7 @@ func (m *display) addData(a *app, s *status.App) {
 		if h := m.strandedOn(a, c.Node); h.isStranded && c.Node != s.Node {
 			s.Stranded = h.dirs()
 			s.StrandedUnproven = h.isQuestion
+			s.Escaped = m.escapedFrom(a, c.Node)
 		}
 		c.Copy = m.dataOn(a, c.Node).Copy
 	}
@@ -310,6 +312,9 @@ func (m *display) addData(a *app, s *status.App) {
 func (m *display) showAwaitedHolder(a *app, s *status.App) {
 	h := m.awaitedHolding(a, m.bestIncomplete(a))
 	s.Cause, s.DataOn, s.FailoverAt = status.CauseAwaitsData, h.holder, 0
+	if h.escaped().IsSet() {
+		s.Error = cmp.Or(s.Error, "waits, because "+trouble.MayStillRun(h.escaped()))
+	}
 	s.Error = cmp.Or(s.Error, fmt.Sprintf("waits for %s, which has its latest data", h.holder))
 	if s.State == status.AppFailingOver {
 		s.State = status.AppWaiting

@@ -48,6 +48,7 @@ func (d *dataSteerer) steer(m *Machine) {
 func (d *dataSteerer) steeringOf(m *Machine, a *app) (s appdata.Steering) {
 	if a.rec != nil {
 		s.Stranded = a.rec.Stranded
+		s.Escaped = a.escapedOn(m.cfg.Self)
 		s.Unfiled = a.rec.Unfiled
 	}
 	if len(s.Unfiled) > 0 {

@@ -31,6 +31,7 @@ func (in StateFound) apply(m *Machine) {
 	if a == nil || a.Spec == nil {
 		return
 	}
+	a.finder = m.cfg.Self
 	a.found = &stateLook{node: m.cfg.Self, places: in.Places[:min(len(in.Places), policy.StrandedMax)], filed: in.Filed}
 	if len(in.Dirs) > 0 {
 		a.found.stranded = policy.Stranded{Node: m.cfg.Self, Dirs: in.Dirs[:min(len(in.Dirs), policy.StrandedMax)], Since: in.Since}
@@ -58,7 +59,8 @@ func (l *stateLook) after(old policy.Unfiled) policy.Unfiled {
 
 // hasLooked reports whether this node has looked under the claim that the record names. A lapse of the lease may have ended that claim here.
 func (a *app) hasLooked() bool {
-	return a.found != nil && a.rec != nil && (a.claim != nil || a.rec.Owner.Nonce == a.looksUnder && !a.rec.Owner.Empty())
+	hasFindings := a.found != nil || a.escaped != nil
+	return hasFindings && a.rec != nil && (a.claim != nil || a.rec.Owner.Nonce == a.looksUnder && !a.rec.Owner.Empty())
 }
 
 // hasNewsOfState reports whether the record lacks what this node has found under its claim.
@@ -66,14 +68,20 @@ func (a *app) hasNewsOfState() bool {
 	if !a.hasLooked() {
 		return false
 	}
-	return !a.found.stranded.Equal(a.rec.Stranded) || !slices.Equal(a.found.after(a.rec.Unfiled), a.rec.Unfiled)
+	state, work := a.findings()
+	if !state.Equal(a.rec.Stranded) || !work.Equal(a.rec.Escaped) {
+		return true
+	}
+	return a.found != nil && !slices.Equal(a.found.after(a.rec.Unfiled), a.rec.Unfiled)
 }
 
 // noteState is also part of a release, because an app may write its state only when it stops.
 func (a *app) noteState(rec *policy.AppRecord) {
 	if a.hasLooked() {
-		rec.Stranded = a.found.stranded
-		rec.Unfiled = a.found.after(rec.Unfiled)
+		rec.Stranded, rec.Escaped = a.findings()
+		if a.found != nil {
+			rec.Unfiled = a.found.after(rec.Unfiled)
+		}
 	}
 }
 
@@ -138,6 +146,9 @@ func (m *Machine) acceptState(a *app) {
 
 // wouldLose says what a start on node n costs.
 func (h holding) wouldLose(n node.Name) string {
+	if h.escaped().IsSet() {
+		return trouble.WouldRunTwice(h.app.App, n, h.escaped())
+	}
 	if h.isStranded {
 		return trouble.WouldLeave(h.app.App, n, h.holder, h.dirs())
 	}

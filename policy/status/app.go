@@ -82,6 +82,7 @@ type App struct {
 	DataOn node.Name `json:"data_on,omitempty"` // the node with the latest data, if another one has an incomplete copy
 
 	Stranded []string `json:"stranded,omitempty"` // DataOn has state of the group in these directories, and nobody copies it
+	Escaped  Escaped  `json:"escaped,omitzero"`
 
 	StrandedUnproven bool `json:"stranded_unproven,omitempty"` // that state is only a question, so it stops a move, but no failover
 

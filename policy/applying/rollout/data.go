@@ -48,8 +48,7 @@ func (p *planner) refuseUnanswered() {
 func (p *planner) refuseLosses() {
 	for _, s := range p.wanted {
 		if a := p.status(s.App); leavesData(a, s) {
-			p.refuse("move the app first, and run the command again. "+trouble.ToMoveData(explain.Mover(p.doc, a), s.App, s.Nodes()[0]),
-				"%s would lose data: %s leaves its list, and the other nodes have only incomplete copies", s.App, a.DataOn)
+			p.refuse("move the app first, and run the command again. "+explain.ToMove(a, explain.Mover(p.doc, a), s.Nodes()[0]), "%s", whyNotLeave(a))
 		}
 	}
 	for i := range p.doc.Apps {
@@ -68,6 +67,13 @@ func (p *planner) refuseLosses() {
 			}
 		}
 	}
+}
+
+func whyNotLeave(a *status.App) string {
+	if a.Escaped.IsSet() {
+		return fmt.Sprintf("%s would run twice: %s leaves its list, and %s", a.Name, a.DataOn, trouble.MayStillRun(a.Escaped.Escaped))
+	}
+	return fmt.Sprintf("%s would lose data: %s leaves its list, and the other nodes have only incomplete copies", a.Name, a.DataOn)
 }
 
 func lacksData(c status.Candidate) bool { return c.Incomplete || c.Standing == status.StandingNoData }

@@ -53,7 +53,7 @@ func (p *planner) awaitsFirstData(group []policy.App) bool {
 	a := p.status(group[0])
 	starts := slices.ContainsFunc(p.Start, func(s Start) bool { return s.App == group[0] })
 	isUnstamped := func(app policy.App) bool { return len(p.offers(app)) > 0 }
-	hasHolder := a.Node != "" && !p.stops(a.Name) || len(a.Stranded) > 0
+	hasHolder := a.Node != "" && !p.stops(a.Name) || a.IsHeld()
 	return (starts || a.ShouldRun()) && !hasHolder && slices.ContainsFunc(group, isUnstamped)
 }
 

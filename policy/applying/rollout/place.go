@@ -116,11 +116,11 @@ func (p *planner) dataProspect(group []policy.App, app policy.App, n node.Name) 
 	c, holder := a.Candidate(n), holderOf(a)
 	isAsBefore := slices.Equal(group, p.oldGroup(app)) && p.where(func(n Node) bool { return n.changes(app) }) == nil
 	switch {
-	case len(a.Stranded) > 0 && n == a.DataOn:
+	case a.IsHeld() && n == a.DataOn:
 		return prospect{able, able}
-	case len(a.Stranded) > 0 && isAsBefore:
+	case a.IsHeld() && isAsBefore:
 		return prospect{unable, unable}
-	case len(a.Stranded) > 0: // it may belong to a former member, or the new files may name it
+	case a.IsHeld(): // it may belong to a former member, or the new files may name it
 		return prospect{maybe, maybe}
 	case len(p.offers(app)) > 0 && p.awaitsFirstData(group):
 		return prospect{p.firstDataOdds(group, app, n), p.catchesUp(app, n)}

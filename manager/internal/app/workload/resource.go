@@ -19,7 +19,7 @@ type Resource interface {
 
 // resourceKinds has a function for each kind of resource, which returns an app's resources of that kind.
 // An instance takes them in this order.
-var resourceKinds = []func(Definition) []Resource{stateWatchOf, disksOf, copyBarsOf, dataOf, cleanupOf, addressesOf, startTimeOf, announcementOf}
+var resourceKinds = []func(Definition) []Resource{stateWatchOf, escapeWatchOf, disksOf, copyBarsOf, dataOf, cleanupOf, addressesOf, startTimeOf, announcementOf}
 
 // cleanup is the promise that the app's cleanup command runs after the instance.
 type cleanup struct{ Definition }

@@ -36,6 +36,8 @@ type Host struct {
 
 	// WatchState looks for the state of an instance until end() is called, which takes a last look. Both may be nil.
 	WatchState func(Definition, *run.Instance) (end func())
+	// WatchEscapes does the same for work that the instance hands to a daemon.
+	WatchEscapes func(Definition, *run.Instance) (end func())
 
 	Files, OtherFiles string // directories for the logins of commands; the second is for those of other users
 

@@ -107,7 +107,7 @@ func stakeOf(d *status.Document, n node.Name, r status.Remark) string {
 	const namesMax = 8
 	apps := status.JoinFirst(a.Group(), namesMax, ", ")
 	if a.StrandedUnproven {
-		return apps + " can still fail over, but can't be moved, because "
+		return apps + " can't be moved, and can fail over only if the machine is lost, because "
 	}
 	return apps + " can't fail over, because "
 }

@@ -28,7 +28,7 @@ var (
 
 const (
 	benchHead = "hosts: {a: 10.0.0.1, b: 10.0.0.2, c: 10.0.0.3}\nservers: [regent@a, regent@b, regent@c]\nremote_apply: true\napps:\n"
-	unitApp   = "unit: u#.service"
+	unitApp   = "unit: u#.service, data: none"
 	idler     = "/usr/local/bin/idler" // sleep, under a name that no other process has
 )
 

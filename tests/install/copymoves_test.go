@@ -23,7 +23,7 @@ const (
 		[ $(hostname) != a ] || install -d -m 700 -o www-data -g www-data /srv/www/files /srv/db
 		rm /etc/nginx/sites-enabled/*
 		echo 'server { listen 80; root /srv/www/files; dav_methods PUT; access_log off;
-			client_max_body_size 0; client_body_temp_path /srv/incoming; }' >/etc/nginx/conf.d/uploads.conf
+			client_max_body_size 0; client_body_temp_path /var/tmp/incoming; }' >/etc/nginx/conf.d/uploads.conf
 		install -m 644 /src/tests/install/testdata/rows.py /usr/local/bin`
 
 	rowsApp = `

@@ -10,7 +10,7 @@ import (
 // TestAUnitStaysWithStateThatShowsLater ends with the cure for a cache.
 func TestAUnitStaysWithStateThatShowsLater(t *testing.T) {
 	t.Parallel()
-	const stays = "web can still fail over, but can't be moved, because /var/lib/cache would stay behind"
+	const stays = "web can't be moved, and can fail over only if the machine is lost, because /var/lib/cache would stay behind"
 	c := newCluster(t, "tail", "{unit: cache.service}", `cat >/etc/systemd/system/cache.service <<'END'
 [Service]
 DynamicUser=yes
@@ -91,7 +91,7 @@ END`)
 
 	c.a.asRoot(t, "echo dump | install -o www-data /dev/stdin /home/www/wiki.tar")
 	c.b.fails(t, "sudo regent takeover wiki --to regent@b", "/home/www/wiki.tar")
-	c.b.awaits(t, checkSays, "wiki can still fail over, but can't be moved, because /home/www/wiki.tar would stay behind")
+	c.b.awaits(t, checkSays, "wiki can't be moved, and can fail over only if the machine is lost, because /home/www/wiki.tar would stay behind")
 	c.a.signal(t, syscall.SIGKILL)
 	c.b.awaits(t, "sudo regent events", "/home/www/wiki.tar has stayed behind on regent@a")
 	equal(t, "the page on b", c.b.asRoot(t, "cat /srv/sites/wiki/a/b/pages/start.html"), "4711")

@@ -57,7 +57,7 @@ func changesApps(t *testing.T, all []*machine) {
 		}
 		return out
 	}
-	contains(t, edit("echo '  web: {unit: nginx.service, floating_ip: 10.0.0.9/24, nodes: all}' >>cluster.yaml"), "web runs on regent@a")
+	contains(t, edit("echo '  web: {unit: nginx.service, data: none, floating_ip: 10.0.0.9/24, nodes: all}' >>cluster.yaml"), "web runs on regent@a")
 	all[1].awaits(t, "bash -c ': </dev/tcp/10.0.0.9/80'", "")
 	edit("sed -i s/10.0.0.9/10.0.0.8/ cluster.yaml")
 	all[1].awaits(t, "bash -c ': </dev/tcp/10.0.0.8/80'", "")

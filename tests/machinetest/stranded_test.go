@@ -153,8 +153,8 @@ func TestTheRecordKeepsWhatHasStayedBehindUntilItIsFiled(t *testing.T) {
 
 func TestTheCheckSaysWhatIsAtStake(t *testing.T) {
 	for want, c := range map[string]*cluster{
-		"myapp can't fail over, because files":                         strandedOnN1(t),
-		"myapp can still fail over, but can't be moved, because files": questionOnN1(t),
+		"myapp can't fail over, because files":                                               strandedOnN1(t),
+		"myapp can't be moved, and can fail over only if the machine is lost, because files": questionOnN1(t),
 	} {
 		c.node("n1").step(machine.Remarked{App: "myapp", Kind: trouble.Storage, Text: "files would stay behind", Advice: "File them"})
 		c.run(5 * time.Second)

@@ -27,7 +27,7 @@ ExecStop=/sbin/vgchange -an db
 ExecStop=/sbin/drbdadm secondary db
 `
 	promotedApps = `apps:
-  promote: {unit: promote.service, cleanup: {timeout: 20s, on_failure: block}, nats: false}
+  promote: {unit: promote.service, data: none, cleanup: {timeout: 20s, on_failure: block}, nats: false}
   db: {command: [/usr/local/bin/db], with: [promote], mount: {device: /dev/db/rows, path: /srv/db}, nodes: [regent@a, regent@b], nats: false}
 `
 	bareApp         = "  bare: {command: [sleep, infinity], mount: {device: /dev/drbd0, path: /srv/bare}, nodes: [regent@b], nats: false}\n"

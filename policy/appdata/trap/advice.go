@@ -125,24 +125,33 @@ func (p Place) describe() string {
 // Cure says what to do. With the key data, the owner's files replace those of all other nodes. So it does not offer
 // that key while another node has the older files.
 func (q Question) Cure() string {
-	var hints []string
-	for _, r := range q.Rivals {
-		move := fmt.Sprintf("regent takeover %s --to %s --lose-data", q.App, r.Node)
-		switch r.Age {
-		case Older:
-			return fmt.Sprintf("%s has the older files there, from before the app has moved. To go back to those, run: %s. "+
-				"If you don't need them, move them away on that machine", r.Node, move)
-		case Newer:
-			hints = append(hints, fmt.Sprintf("%s has newer files there, which a copy would set aside", r.Node))
-		default:
-			hints = append(hints, fmt.Sprintf("%s has files there too, and if those are the real ones, first run: %s", r.Node, move))
-		}
+	lines := q.lines()
+	if i := slices.IndexFunc(q.Rivals, func(r Rival) bool { return r.Age == Older }); i >= 0 {
+		const back = "%s has the older files there, from before the app has moved. To go back to those, run: regent takeover %s --to %[1]s --lose-data. " +
+			"If you don't need them, move them away on that machine. %[3]s"
+		return fmt.Sprintf(back, q.Rivals[i].Node, q.App, lines[len(lines)-1])
 	}
-	return strings.Join(append(hints[:min(len(hints), 1)], q.lines()...), ". ")
+	switch {
+	case len(q.Rivals) == 0:
+	case q.Rivals[0].Age == Newer:
+		lines = slices.Insert(lines, 0, string(q.Rivals[0].Node)+" has newer files there, which a copy would set aside")
+	default:
+		lines = slices.Insert(lines, 0, string(q.Rivals[0].Node)+" has files there too, so first make sure that the owner has the real ones")
+	}
+	return strings.Join(lines, ". ")
+}
+
+// rivalsHint is what a short advice keeps of Cure.
+func (q Question) rivalsHint() string {
+	if len(q.Rivals) == 0 {
+		return ""
+	}
+	return string(q.Rivals[0].Node) + " has files there too. "
 }
 
 var mailInHome = regexp.MustCompile(`^/home/[^/]+/(Maildir|mail)$`)
 
+// lines ends with the one for the key disposable.
 func (q Question) lines() (lines []string) {
 	var all, dirs, files []string
 	for _, p := range q.Places[:min(len(q.Places), placesMax)] {
@@ -198,7 +207,7 @@ func replacing(old []config.Storage, dirs []string) []config.Storage {
 }
 
 // RivalsOf returns the other nodes that have files in the places of node self. recorded is from the app's record.
-// has() says whether a node has such files now, and isKnown is false while that node is down.
+// has() says whether a node has such files now, and isKnown is false until that node is up, and has looked.
 func RivalsOf(self node.Name, places []Place, recorded policy.Unfiled, nodes []node.Name, has func(node.Name) (hasFiles, isKnown bool)) (all []Rival) {
 	rank := func(n node.Name) int {
 		return slices.IndexFunc(recorded, func(r policy.Place) bool {

@@ -15,8 +15,8 @@ const home = `(/home/[^/]+|/root)`
 const webRoot = "/var/www"
 
 var (
-	sharedDir = regexp.MustCompile(`^/(s?bin|boot|etc(/(default|ssl|pki))?|home|lib(64)?|media|mnt|opt|srv|` +
-		`usr(/local)?(/(s?bin|etc|games|lib|libexec|share|var))?|var(/(lib(/misc|/private)?|local|opt|spool|www))?)?$|` +
+	sharedDir = regexp.MustCompile(`^/(s?bin|boot|etc(/(default|(ssl|pki|pki/tls)(/certs|/private)?))?|home|lib(64)?|media|mnt|opt|srv|` +
+		`usr(/local)?(/(s?bin|etc|games|lib|libexec|share|var))?|var(/(backups|lib(/misc|/private)?|local|opt|spool|www))?)?$|` +
 		`^` + home + `(/\.config|/\.local(/share|/state)?)?$`)
 
 	// scratchTop matches the standard places for logs, caches and run-time files, and where nginx, systemd and podman have theirs.

@@ -158,8 +158,8 @@ func (s *Sight) note(place string, f File, isProof bool) {
 // Places returns what the look has seen, together with some more places.
 func (s *Sight) Places(more ...Place) (outer []Place) {
 	all := slices.Clone(more)
-	for p := range maps.Values(s.places) {
-		all = append(all, *p)
+	for _, dir := range slices.Sorted(maps.Keys(s.places)) {
+		all = append(all, *s.places[dir])
 	}
 	slices.SortStableFunc(all, func(a, b Place) int { return strings.Compare(a.Path, b.Path) })
 	for _, p := range all {
@@ -200,7 +200,8 @@ func (s *Sight) placeIn(top, file string) string {
 		next, _, _ := strings.Cut(strings.TrimPrefix(parent[len(dir):], "/"), "/")
 		dir = path.Join(dir, next)
 	}
-	if IsSharedDir(dir) && dir != webRoot || holdsAny(dir, s.Other) {
+	isOfSystem := IsSharedDir(dir) && dir != webRoot || appdata.CheckDir(dir) != ""
+	if isOfSystem || holdsAny(dir, s.Other) {
 		return file
 	}
 	s.lastDir = top + "\x00" + parent

@@ -85,6 +85,8 @@ func TestAPlaceIsAWholeDirectory(t *testing.T) {
 		"a home":                      {"/home/alice", Owned, ".config/syncthing/index.db/1 .config/syncthing/key.pem Sync/a/b .local/state/x/1", "/home/alice/.config/syncthing /home/alice/.local/state/x /home/alice/Sync"},
 		"a loose file in a home":      {"/home/deploy", Owned, "notes.tar.gz*", "/home/deploy/notes.tar.gz"},
 		"one in the system's":         {"/var/lib/misc", Owned, "leases", "/var/lib/misc/leases"},
+		"a key among the system's":    {"/etc/ssl/private", Owned, "shop.key", "/etc/ssl/private/shop.key"},
+		"what no copy may replace":    {"/etc/network/shop", Owned, "a", "/etc/network/shop/a"},
 		"a single site":               {"/var/www", Owned, "index.php site/1", "/var/www"},
 		"files of another user":       {"/srv/shop", Owned, "a^", ""},
 		"what the unit declares":      {"/var/lib/shop", Declared, "keys/id.key^", "/var/lib/shop"},

@@ -49,7 +49,7 @@ func (f Findings) Remark() (t trouble.Trouble) {
 		t = trouble.Quoting(trouble.Storage, f.Empty[0])
 	}
 	if len(t.Sentence()) > remarkMax {
-		t.Advice = "To see what to do, run: regent apply --dry-run"
+		t.Advice = q.rivalsHint() + "To see what to do, run: regent apply --dry-run"
 	}
 	if len(t.Sentence()) > remarkMax {
 		t.Text = "it would start on another machine without some of its files"

@@ -34,9 +34,9 @@ func (p *planner) refuseAsNodesDo() {
 
 // refuseUnanswered asks where the data of a new unit is, unless a node's refusal has named some places already.
 func (p *planner) refuseUnanswered() {
-	for _, app := range collect(p.nodes, func(n Node) []policy.App { return slices.Collect(maps.Keys(n.Unanswered)) }) {
+	for _, app := range collect(p.nodes, func(n Node) []policy.App { return slices.Sorted(maps.Keys(n.Unanswered)) }) {
 		isAsked := slices.ContainsFunc(p.nodes, func(n Node) bool { return len(n.Refusals[app]) > 0 })
-		if isAsked || p.status(app).Epoch > 0 { // a node that has just booted does not know yet that the app has run
+		if isAsked {
 			continue
 		}
 		first := slices.IndexFunc(p.nodes, func(n Node) bool { return n.Unanswered[app] != "" })

@@ -4,6 +4,7 @@ package apps
 
 import (
 	"slices"
+	"time"
 
 	"github.com/regent/regent/manager/internal/app/workload"
 	"github.com/regent/regent/policy"
@@ -24,7 +25,7 @@ func (r *Reloader) leftBehind(app workload.Definition) trouble.Trouble {
 	if !hasRun {
 		places = known.Unfiled.On(known.RanLast)
 	}
-	return trap.LeftBehind(workload.Of(app).HasFilesIn(places.Dirs()), hasRun)
+	return trap.LeftBehind(workload.Of(app).FileIn(places, hasRun), hasRun)
 }
 
 // rivalsOf only words the advice, so the status is good enough.
@@ -33,7 +34,8 @@ func (r *Reloader) rivalsOf(app policy.App, list []node.Name, places []trap.Plac
 	has := func(name node.Name) (hasFiles, isKnown bool) {
 		n := doc.FindNode(name)
 		isLeft := func(r status.Remark) bool { return r.App == app && r.Kind == trouble.LeftBehind }
-		return slices.ContainsFunc(n.Remarks, isLeft), n.State == status.NodeUp
+		hasLooked := n.State == status.NodeUp && time.Since(n.Since.UTC()) > 3*storageEvery
+		return slices.ContainsFunc(n.Remarks, isLeft), hasLooked
 	}
 	return trap.RivalsOf(r.Roster.Self, places, r.Runners.Copies.Steering(app).Unfiled, list, has)
 }

@@ -194,7 +194,7 @@ func (r *Reloader) surveyStorage(files *config.Config) map[policy.App]trap.Findi
 		def := r.Runners.definition(files, app)
 		def.MountTable = mounts
 		def.Depth = workload.ForApply
-		def.IsNew = r.statusOf(app.Name).Epoch == 0
+		def.IsNew = r.Agent.Status().Trusted && r.statusOf(app.Name).Epoch == 0 // a node that has just booted lacks the records
 		found, inTime := async.Within(context.Background(), readFileMax, func() trap.Findings { return r.findingsOf(def) })
 		if !inTime { // a disk may hang
 			return trap.Findings{Notes: []string{"the node has not found out in time where the app keeps data. Run the command again"}}

@@ -70,7 +70,9 @@ func (t Traces) WithProcesses(pids []int) Traces {
 	t.Outputs = slices.Clone(t.Outputs)
 	inherited, _ := os.Getwd()
 	for i, pid := range t.Processes {
-		if uid := procinfo.User(pid); uid >= 0 && !slices.Contains(t.Users, uid) {
+		// In a container, the number of a user means somebody else.
+		isContained := procinfo.Namespace(pid, "pid") != procinfo.Namespace(procinfo.Self, "pid")
+		if uid := procinfo.User(pid); uid >= 0 && !isContained && !slices.Contains(t.Users, uid) {
 			t.Users = append(t.Users, uid)
 		}
 		if i >= workDirsMax || len(t.Dirs) >= processesMax {
@@ -99,7 +101,7 @@ type stateSearch struct {
 	packages  func() *storage.PackageFiles
 	ofJobs    func() []string
 	covered   []string // what the keys of the group name, and each path also without links
-	ofAllApps []string // the same for all apps, and the node's own directory
+	ofAllApps []string // the data and the disks of all apps, and the node's own directory
 
 	sight     trap.Sight
 	isPartial bool // a limit has ended a search, or a directory can't be read
@@ -118,14 +120,18 @@ func (d Definition) newStateSearch(t Traces, outline systemdunit.Outline) *state
 	s.packages = sync.OnceValue(storage.ReadPackageFiles)
 	s.ofJobs = sync.OnceValue(s.dirsOfJobs)
 	s.covered = withTargets(slices.Concat(d.FiledDirs(), []string{d.NodeDir}, s.service.Scratch(), t.Outputs))
+	// What another service may lose, this one may need: nginx is also asked about the files of PHP. A job is never asked.
 	s.ofAllApps = []string{d.NodeDir}
 	for _, app := range d.Config.Apps {
-		s.ofAllApps = append(s.ofAllApps, filedBy(app)...)
+		s.ofAllApps = append(s.ofAllApps, dirsOf(app)...)
+		if app.Schedule.IsSet() {
+			s.ofAllApps = append(s.ofAllApps, filedBy(app)...)
+		}
 	}
 	s.ofAllApps = withTargets(s.ofAllApps)
-	own := withTargets(filedBy(config.App{Data: d.Data, Disposable: d.Disposable}))
+	own := withTargets(dirsOf(config.App{Data: d.Data}))
 	other := slices.DeleteFunc(slices.Clone(s.ofAllApps), func(dir string) bool { return slices.Contains(own, dir) })
-	s.sight = trap.Sight{Since: t.Since, Users: s.users(), Own: withTargets(dirsOf(config.App{Data: d.Data})), Other: other}
+	s.sight = trap.Sight{Since: t.Since, Users: s.users(), Own: own, Other: other}
 	return s
 }
 
@@ -198,7 +204,9 @@ func (s *stateSearch) find(ctx context.Context, known []string) []trap.Place {
 	}
 	for i, t := range trees {
 		isDoubted := func(p policy.Place) bool { return appdata.Overlap(disk.WithoutLinks(p.Dir), t.Dir) }
-		isWhole := s.read(ctx, t, trees[:i], s.Depth > Glance || slices.ContainsFunc(doubted, isDoubted))
+		share, cancel := shareOf(ctx, len(trees)-i)
+		isWhole := s.read(share, t, trees[:i], s.Depth > Glance || slices.ContainsFunc(doubted, isDoubted))
+		cancel()
 		s.isPartial = s.isPartial || !isWhole
 		for _, p := range doubted {
 			if !isWhole && isDoubted(p) { // only a whole look forgets a place
@@ -211,6 +219,15 @@ func (s *stateSearch) find(ctx context.Context, known []string) []trap.Place {
 		places[i].Path = strings.Replace(p.Path, "/var/lib/private/", "/var/lib/", 1) // the key names the link of DynamicUser=
 	}
 	return places
+}
+
+// shareOf keeps one large tree from taking the time of all that are left. Most trees are small, so it gets half.
+func shareOf(ctx context.Context, treesLeft int) (context.Context, context.CancelFunc) {
+	deadline, hasOne := ctx.Deadline()
+	if !hasOne || treesLeft == 1 {
+		return context.WithCancel(ctx)
+	}
+	return context.WithTimeout(ctx, time.Until(deadline)/2)
 }
 
 // addEarlier looks at one file of each earlier place, which is enough to keep it. It returns the places whose file has gone.
@@ -297,18 +314,17 @@ func fileOf(path string, info fs.FileInfo) trap.File {
 	return f
 }
 
-// HasFilesIn returns one file that this machine has in some directories, and that no package has brought, or "".
-func (w Workload) HasFilesIn(dirs []string) string {
+// FileIn returns one file that this machine has in some places, and that no package has brought, or "".
+// It reads more than a glance only if this node has recorded the place, and the recorded file has gone.
+func (w Workload) FileIn(places policy.Unfiled, areOwn bool) string {
 	ctx, cancel := context.WithTimeout(context.Background(), trapSearchMax)
 	defer cancel()
-	s := w.def.newStateSearch(Traces{}, systemdunit.Outline{})
-	for _, dir := range dirs {
-		if target := disk.WithoutLinks(dir); filepath.IsAbs(dir) && !within(s.covered, dir) && s.stays(target) {
-			s.read(ctx, trap.Tree{Dir: target, Claim: trap.Declared}, nil, false)
-		}
+	s := w.def.newStateSearch(Traces{Found: places}, systemdunit.Outline{})
+	for _, p := range s.addEarlier() {
+		s.read(ctx, trap.Tree{Dir: disk.WithoutLinks(p.Dir), Claim: trap.Declared}, nil, areOwn)
 	}
-	for _, p := range s.sight.Places() {
-		return p.Files[0]
+	if found := s.sight.Places(); len(found) > 0 {
+		return found[0].Files[0]
 	}
 	return ""
 }

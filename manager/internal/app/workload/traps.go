@@ -92,7 +92,7 @@ func (w Workload) trapsOf(outline systemdunit.Outline, host string, traces Trace
 	found := trap.Judge(a)
 	if search.isPartial && d.Depth == ForApply {
 		found.Notes = append(found.Notes, "the search for its files has ended early, or could not read all, so it may have missed some. "+
-			"To let it go on, run: regent apply --dry-run")
+			"Name the directories that it needs in data. On large disks, a later regent apply --dry-run may find more")
 	}
 	return found
 }

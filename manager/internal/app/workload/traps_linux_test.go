@@ -55,6 +55,7 @@ func TestAnAppThatWouldStartEmptyIsFound(t *testing.T) {
 		"a name in vm.args":    {withData, release, []string{"data/schema.DAT=w\x08store@dbj", "store/releases/1.0/vm.args=-sname store@db"}, ""},
 		"half a name there":    {withData, release, []string{"data/schema.DAT=w\x08store@dbj", "store/releases/1.0/vm.args=-sname store"}, "store@db"},
 		"ALTER SYSTEM":         {withCopies, own, []string{"data/pg/postgresql.conf=archive_mode = off", "data/pg/postgresql.auto.conf=archive_mode = 'on'"}, "archiving"},
+		"another may lose it":  {plain + ", db: {command: [x], nodes: [n@a, n@b], disposable: ~/state}", own, []string{"state/x=1"}, "~/state would stay"},
 		"data of another app":  {plain + ", db: {command: [x], nodes: [n@a, n@b], data: ~/state}", own, []string{"state/x=1"}, "~/state"},
 		"a known service":      {withData, redis, []string{"redis.conf=dir ~/state", "state/.keep="}, "its state in ~/state "},
 		"an included file":     {withData, redis, []string{"redis.conf=dir ~/state\ninclude ~/*.conf", "z.conf=dir ~/data", "state/x=1", "data/x=1"}, ""},

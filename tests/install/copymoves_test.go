@@ -16,14 +16,14 @@ var copyRounds = flag.Int("copy-rounds", 0, "test copy_every with so many planne
 const (
 	uploadsURL = "http://10.0.0.9/"
 	uploadsDir = "/srv/www/files"
-	uploadsApp = "unit: nginx.service, floating_ip: 10.0.0.9/24, data: /srv/www, nats: false"
+	uploadsApp = "unit: nginx.service, floating_ip: 10.0.0.9/24, data: /srv/www, disposable: /srv/incoming, nats: false"
 
 	// Only the owner of an upload may read it, and www-data has another number on b.
 	takesUploads = `[ $(hostname) != b ] || sed -i 's/^www-data:x:33:33:/www-data:x:733:734:/; s/^www-data:x:33:/www-data:x:734:/' /etc/passwd /etc/group
 		[ $(hostname) != a ] || install -d -m 700 -o www-data -g www-data /srv/www/files /srv/db
 		rm /etc/nginx/sites-enabled/*
 		echo 'server { listen 80; root /srv/www/files; dav_methods PUT; access_log off;
-			client_max_body_size 0; client_body_temp_path /var/tmp/incoming; }' >/etc/nginx/conf.d/uploads.conf
+			client_max_body_size 0; client_body_temp_path /srv/incoming; }' >/etc/nginx/conf.d/uploads.conf
 		install -m 644 /src/tests/install/testdata/rows.py /usr/local/bin`
 
 	rowsApp = `

@@ -83,8 +83,11 @@ func (s *stateSearch) dirsOfUsers(ctx context.Context) []string {
 	ctx, cancel := context.WithTimeout(ctx, s.Depth.userSearchMax())
 	defer cancel()
 	aliases := procinfo.BoundElsewhere(s.mounts(), func(target string) bool { return !trap.NeverCounts(target) && !trap.IsOfSystem(target) })
-	mayEnter := func(dir string) bool { return s.mayEnter(dir) && !slices.Contains(aliases, dir) }
-	dirs, isWhole := s.UserDirs.of(ctx, users, s.Depth >= BeforeMove, mayEnter)
+	b := bounds{mayEnter: func(dir string) bool { return s.mayEnter(dir) && !slices.Contains(aliases, dir) }}
+	for _, app := range s.Config.Apps {
+		b.disposable = append(b.disposable, dirsOf(config.App{Data: app.Disposable})...)
+	}
+	dirs, isWhole := s.UserDirs.of(ctx, users, s.Depth >= BeforeMove, b)
 	s.isPartial = s.isPartial || !isWhole
 	return slices.DeleteFunc(dirs, func(dir string) bool { return !s.mayEnter(dir) })
 }

@@ -44,11 +44,17 @@ type UserDirs struct {
 // userDirs has directories, and files that lie loose in a shared directory.
 type userDirs map[int]map[string]bool
 
-// of returns the directories of some users. The search goes on after ctx has ended. It enters only what mayEnter() allows.
-func (u *UserDirs) of(ctx context.Context, users []int, isAsked bool, mayEnter func(dir string) bool) (dirs []string, isWhole bool) {
-	search, needsTop := u.begin(isAsked, mayEnter)
+// bounds keep a search out of some directories.
+type bounds struct {
+	mayEnter   func(dir string) bool
+	disposable []string // they are often large, so their owner must stand for their files
+}
+
+// of returns the directories of some users. The search goes on after ctx has ended.
+func (u *UserDirs) of(ctx context.Context, users []int, isAsked bool, b bounds) (dirs []string, isWhole bool) {
+	search, needsTop := u.begin(isAsked, b)
 	if needsTop || isAsked {
-		u.explore(ctx, trap.UsualParents(), storage.Levels(2), false, mayEnter, userDirs{})
+		u.explore(ctx, trap.UsualParents(), storage.Levels(2), false, b, userDirs{})
 	}
 	isWhole = async.Closed(search) || isAsked && async.Receive(ctx, search)
 	u.mu.Lock()
@@ -60,14 +66,14 @@ func (u *UserDirs) of(ctx context.Context, users []int, isAsked bool, mayEnter f
 }
 
 // begin starts a whole search if one is due.
-func (u *UserDirs) begin(isAsked bool, mayEnter func(string) bool) (search <-chan struct{}, needsTop bool) {
+func (u *UserDirs) begin(isAsked bool, b bounds) (search <-chan struct{}, needsTop bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	age := time.Since(u.began)
 	isDue := age > wholeSearchEvery || isAsked && age > u.freshFor
 	if u.search == nil || async.Closed(u.search) && isDue {
 		u.began = time.Now()
-		u.search = async.Go(func() { u.searchWhole(mayEnter) })
+		u.search = async.Go(func() { u.searchWhole(b) })
 	}
 	needsTop = time.Since(u.topAt) > topSearchEvery
 	if needsTop {
@@ -77,10 +83,10 @@ func (u *UserDirs) begin(isAsked bool, mayEnter func(string) bool) (search <-cha
 }
 
 // searchWhole asks for the owners of directories first, because those are few, and tell nearly all.
-func (u *UserDirs) searchWhole(mayEnter func(string) bool) {
+func (u *UserDirs) searchWhole(b bounds) {
 	found := userDirs{}
 	for _, withFiles := range []bool{false, true} {
-		u.explore(context.Background(), []string{"/"}, storage.Whole(), withFiles, mayEnter, found)
+		u.explore(context.Background(), []string{"/"}, storage.Whole(), withFiles, b, found)
 	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -89,10 +95,10 @@ func (u *UserDirs) searchWhole(mayEnter func(string) bool) {
 }
 
 // explore adds to found, and at once to what other goroutines see.
-func (u *UserDirs) explore(ctx context.Context, tops []string, reach storage.Reach, withFiles bool, mayEnter func(string) bool, found userDirs) {
-	tops = slices.DeleteFunc(tops, func(top string) bool { return top != "/" && !mayEnter(top) })
+func (u *UserDirs) explore(ctx context.Context, tops []string, reach storage.Reach, withFiles bool, b bounds, found userDirs) {
+	tops = slices.DeleteFunc(tops, func(top string) bool { return top != "/" && !b.mayEnter(top) })
 	storage.Explore(ctx, tops, reach, func(path string, entry fs.DirEntry) (enter bool) {
-		if entry.IsDir() && !mayEnter(path) || !entry.IsDir() && !(withFiles && entry.Type().IsRegular()) {
+		if entry.IsDir() && !b.mayEnter(path) || !entry.IsDir() && !(withFiles && entry.Type().IsRegular()) {
 			return false
 		}
 		info, err := entry.Info()
@@ -110,7 +116,7 @@ func (u *UserDirs) explore(ctx context.Context, tops []string, reach storage.Rea
 		if found.add(uid, path) {
 			u.share(uid, path)
 		}
-		return true
+		return !slices.Contains(b.disposable, path)
 	})
 }
 

@@ -17,7 +17,7 @@ run=systemd-run
 exec tail -f /dev/null
 END
 chmod +x /usr/local/bin/bot`)
-	c.a.asRoot(t, "touch /run/go")
+	c.a.asRoot(t, "systemctl start dbus.socket dbus; touch /run/go") // systemd-run waits through that bus
 	work := "and end it: " + strings.TrimSpace(c.a.asRoot(t, "until pgrep -xf '.*sleep infinity' -P 1; do sleep 0.1; done"))
 	c.b.awaits(t, checkSays, work)
 

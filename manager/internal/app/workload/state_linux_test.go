@@ -3,8 +3,10 @@ package workload
 import (
 	"context"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -12,6 +14,7 @@ import (
 	"github.com/regent/regent/internal/host/disk"
 	"github.com/regent/regent/internal/host/procinfo"
 	systemdunit "github.com/regent/regent/manager/internal/resource/unit"
+	"github.com/regent/regent/manager/internal/storage"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/appdata/trap"
 	"github.com/regent/regent/policy/config"
@@ -107,6 +110,30 @@ func TestASearchThatEndsEarlySaysSo(t *testing.T) {
 		if len(found.Notes) != wantNotes {
 			t.Errorf("%s: the notes are %q", dir, found.Notes)
 		}
+	}
+}
+
+func TestTheSearchFindsAUsersFilesAtAnyDepth(t *testing.T) {
+	top := disk.WithoutLinks(t.TempDir())
+	own := []string{top + "/a/b/c/d/e/pages/1", top + "/closed/1", top + "/chroot/var/lib/shop/1"}
+	writeFiles(t, append(own, top+"/a/program", top+"/chroot/usr/lib/os-release")...)
+	uid, want := os.Geteuid(), []string{top + "/a", top + "/chroot", top + "/closed"}
+	if uid == 0 { // only root can make files of two users
+		uid, want = 4711, []string{top + "/a/b/c/d/e/pages"}
+		for _, file := range own {
+			if err := os.Chown(file, uid, uid); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	if err := os.Chmod(top+"/closed", 0o700); err != nil {
+		t.Fatal(err)
+	}
+	var u UserDirs
+	found := userDirs{}
+	u.explore(t.Context(), []string{top}, storage.Whole(), true, bounds{mayEnter: func(string) bool { return true }}, found)
+	if got := slices.Sorted(maps.Keys(found[uid])); !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
 	}
 }
 

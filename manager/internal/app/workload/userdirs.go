@@ -6,6 +6,7 @@ import (
 	"context"
 	"io/fs"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -108,7 +109,7 @@ func (u *UserDirs) explore(ctx context.Context, tops []string, reach storage.Rea
 		uid := disk.Owner(info)
 		if uid == 0 {
 			const othersMayEnter = 0o011
-			return info.Mode()&othersMayEnter != 0
+			return entry.IsDir() && info.Mode()&othersMayEnter != 0 && !isOtherSystem(path)
 		}
 		if parent := filepath.Dir(path); !entry.IsDir() && !found.has(uid, parent) && !trap.IsSharedDir(parent) {
 			path = parent
@@ -118,6 +119,12 @@ func (u *UserDirs) explore(ctx context.Context, tops []string, reach storage.Rea
 		}
 		return !slices.Contains(b.disposable, path)
 	})
+}
+
+// isOtherSystem reports whether a directory has a chroot, or the backup of a machine. The numbers of its users mean others here.
+func isOtherSystem(dir string) bool {
+	_, err := os.Lstat(dir + "/usr/lib/os-release")
+	return err == nil
 }
 
 func (u *UserDirs) share(uid int, path string) {

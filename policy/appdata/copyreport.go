@@ -27,6 +27,8 @@ type CopyReport struct {
 
 	OutOfStep bool `json:"out_of_step,omitempty"` // the Failure is only that the members of the group have no common instant
 
+	Origin Origin `json:"origin,omitzero"` // of the copy that the node has; see AreMixed
+
 	Instant bool            `json:"instant,omitempty"` // the copy that the node has is one instant
 	Blur    string          `json:"blur,omitempty"`    // why the latest attempt has got no instant, with the way out
 	Pause   policy.Duration `json:"pause,omitempty"`   // how long the app has stood still for the last instant that needed that
@@ -69,8 +71,11 @@ const NoInstants = "the owner takes no instants. Remove copy_pause: 0s"
 
 // KeepsOldInstant reports whether the node has refused a blurred copy of a database.
 func (r CopyReport) KeepsOldInstant() bool {
-	return r.Instant && r.Blur != "" && r.Database != Database{}
+	return r.RefusesBlur() && r.Database != Database{}
 }
+
+// RefusesBlur is like KeepsOldInstant, but the database may be that of another member of the group.
+func (r CopyReport) RefusesBlur() bool { return r.Instant && r.Blur != "" }
 
 // Handicap is how much newer the copy on a node with other settings must be, to go before one with the owner's settings.
 // Whoever sets copy_every accepts the loss of one interval. But no settings are worth more than a minute of writes.
@@ -122,6 +127,7 @@ func Shorten(text string) string {
 func WithCopy(r Report, copied CopyReport, caution Caution) Report {
 	copied.Made = r.Copy.Made
 	copied.Instant = r.Copy.Instant
+	copied.Origin = r.Copy.Origin
 	if copied.Every > 0 {
 		copied = caution.Fill(copied)
 	}

@@ -18,6 +18,7 @@ const (
 	Crashed              // its regent has died, but its machine has not
 	Lost                 // it has fallen silent while the cluster ran
 	Emptied              // it is up, but its data has vanished
+	Behind               // it is up, but its data is older than the copy
 	Needless             // an operator has accepted the loss
 )
 
@@ -35,6 +36,7 @@ type Patience struct {
 	Timeout   time.Duration // its failover timeout, or Forever; 0: it has none
 	Commanded bool          // its next start is an operator's command, and no failover
 	Database  bool          // the copy may be that of a running database, and the user has not accepted such copies
+	Mixed     bool          // the copies of the group's members are from different moments
 	Stranded  bool          // the holder has proven state of which there is no copy at all
 }
 
@@ -43,9 +45,11 @@ func (p Patience) Wait(holder Fate) time.Duration {
 	switch {
 	case holder == Needless:
 		return 0
-	case holder == Present, p.Commanded, p.Database, p.Stranded:
+	case holder == Present, p.Commanded, p.Database, p.Mixed, p.Stranded:
 		return Forever
 	case holder == Emptied:
+		return 0
+	case holder == Behind && p.Timeout != Forever: // no wait would bring its later data back
 		return 0
 	case p.Timeout != 0:
 		return p.Timeout

@@ -27,6 +27,9 @@ func (c Caution) Fill(r CopyReport) CopyReport {
 	r.Database = c.Database
 	r.Waits = c.mayHaveDatabase() && !c.Uses && (c.Waits || !r.Instant)
 	r.Undecided = r.Waits && !c.Waits && c.Database != Database{}
+	if c.Uses { // the user accepts files from different moments
+		r.Origin = Origin{}
+	}
 	return r
 }
 
@@ -63,6 +66,7 @@ func Dated(s Stamp, listed policy.Time, isInstant bool) Stamp {
 	s.Took -= shift
 	if isInstant {
 		s.Took = max(exact-shift, 0) // what the stamp could not follow
+		s.Time = min(s.Time, listed) // so Time and Took add up to the instant, which is the same in all members of a group
 		s.Instant = true
 	}
 	return s
@@ -74,7 +78,7 @@ type Mate struct {
 	Has     policy.Time // the latest one that it has fetched whole
 	Without bool        // it has needed no instant since this copy began, because it is empty or has ended
 	Blurred bool        // it has ended a copy since then, and got no instant
-	Fails   bool        // its copies have begun to fail since then, maybe because the holder is lost
+	Fails   bool        // its copies fail for a cause of their own, and it has fetched no instant since
 }
 
 // Muster is what a member does with an instant that it has fetched.
@@ -89,7 +93,7 @@ const (
 	GiveUp
 )
 
-// MusterFor takes the mates whose copies worked when this one began. One that fails for long must not stop the others.
+// MusterFor takes the members for which IsMate held when this copy began.
 func MusterFor(own policy.Time, mates []Mate) Muster {
 	result := Commit
 	for _, m := range mates {

@@ -53,7 +53,7 @@ func TestACopyIsDatedByItsList(t *testing.T) {
 		"an instant during the copy":    {4 * time.Second, true, stamp(4*second, 0, true)},
 		"a shared instant":              {-3 * time.Second, true, stamp(-3*second, 0, true)},
 		"a clock that has jumped ahead": {time.Hour, true, stamp(10*second, 3590*second, true)},
-		"a clock that has jumped back":  {-time.Hour, true, stamp(1-60*second, 0, true)},
+		"a clock that has jumped back":  {-time.Hour, true, Stamp{Time: began.Add(-time.Hour), Age: 1, Instant: true}},
 		"a spoiled instant":             {4 * time.Second, false, stamp(0, 10*second, false)},
 		"a spoiled shared instant":      {-3 * time.Second, false, stamp(-3*second, 13*second, false)},
 	} {

@@ -38,7 +38,8 @@ type Report struct {
 
 	// Only if regent keeps the copies.
 	Version Version    `json:"version,omitzero"`
-	Copy    CopyReport `json:"copying,omitzero"` // Judge sets only Made and Instant
+	Behind  bool       `json:"behind,omitempty"` // this node is the holder, but its data is older than the record
+	Copy    CopyReport `json:"copying,omitzero"` // Judge sets only Made, Instant and Origin
 }
 
 // State says whether the record lets the app start on a node. It is empty if the node knows of no directory.
@@ -75,6 +76,7 @@ func Judge(r Record, self node.Name, found []Found) Report {
 		if f.Kept && isCopy {
 			report.Version = Sum(report.Version, Version{f.Stamp.Start, f.Stamp.Age})
 			report.Copy.Made = max(report.Copy.Made, f.Stamp.Time)
+			report.Copy.Origin = r.originOf(self, f)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.Dirs)) {
@@ -101,6 +103,7 @@ func (r Report) withHolder(record Record, self node.Name, found []Found) Report 
 			r.Copied = f.Copied
 		}
 		r.Holds = r.Holds || record.mayHold(self, f)
+		r.Behind = r.Behind || record.isBehind(self, f)
 		r.Final = r.Final || record.hasFinalStamp(f) && !f.Original
 		if !r.Incomplete {
 			r.Holder = cmp.Or(record.holder(f), r.Holder)
@@ -124,7 +127,7 @@ func (r Report) Outdates(own Report) bool {
 }
 
 // Among returns whether a node may take the app, and if not, why not. The other nodes count where the record can't tell:
-// before the first start, and after the store was lost or set back.
+// before the first start, and after the store was lost or set back. They also count for a holder that is behind the record.
 func (r Report) Among(peers []Peer) (State, string) {
 	if r.State != Fit {
 		return r.State, r.Problem
@@ -132,6 +135,8 @@ func (r Report) Among(peers []Peer) (State, string) {
 	for _, p := range peers {
 		if p.Outdates(r) {
 			return Unfit, fmt.Sprintf("%s has newer data", p.Node)
+		} else if p.Supersedes(r) {
+			return Unfit, fmt.Sprintf("its data has gone back in time, as after a snapshot, and %s has newer data", p.Node)
 		} else if p.State == Fit && p.Blank < r.Blank {
 			return Unfit, fmt.Sprintf("its directory is empty, but %s has data", p.Node)
 		}
@@ -139,6 +144,8 @@ func (r Report) Among(peers []Peer) (State, string) {
 	state := Fit
 	for _, p := range peers {
 		switch {
+		case r.Behind && p.State == Pending: // it may have later data
+			state = Pending
 		case r.Blank == 0, p.State == Fit:
 		case p.State == Pending:
 			state = Pending

@@ -43,6 +43,8 @@ type Stamp struct {
 
 	Took    policy.Duration `json:"took,omitempty"`    // only in a copy that regent has made: it may have writes from this long after Age
 	Instant bool            `json:"instant,omitempty"` // the same: all its files are from one moment
+
+	GroupEnd policy.Time `json:"group_end,omitempty"` // only in such a copy with Final: when the last member of the app's group has ended
 }
 
 // Valid reports whether a node could have written the stamp. The app itself may write the file.

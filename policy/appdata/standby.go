@@ -59,7 +59,7 @@ type Standby struct {
 func (s Standby) Source() Source {
 	source := Source{Every: s.Every, Round: s.Round, Unfit: s.Own.State == Unfit, FailsAlone: s.FailsAlone}
 	isNewer := func(c Copy) bool { return c.Node != s.Own.Holder && c.Made > s.Own.Copy.Made }
-	source.Trails = s.Own.Incomplete && !s.Own.Copy.KeepsOldInstant() && slices.ContainsFunc(s.Worse, isNewer)
+	source.Trails = s.Own.Incomplete && !s.Own.Copy.RefusesBlur() && slices.ContainsFunc(s.Worse, isNewer)
 	for _, name := range slices.Sorted(maps.Keys(s.Record.Dirs)) {
 		e := s.Record.Dirs[name]
 		source.Since = max(source.Since, e.Since)

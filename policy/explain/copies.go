@@ -115,8 +115,34 @@ func heldDatabase(d *status.Document, a *status.App, n node.Name) string {
 	return ""
 }
 
-// whyDatabaseWaits is for a group with a heldDatabase on node n.
-func whyDatabaseWaits(d *status.Document, a *status.App, n node.Name) string {
+// isMixed reports whether node n has the members of a group from different moments, and no copy is about to change that.
+// While the copies work, that is so only for the short time between two commits.
+func isMixed(d *status.Document, a *status.App, n node.Name) bool {
+	var copies []appdata.CopyReport
+	lasts := a.Node == "" || d.FindNode(a.Node).State != status.NodeUp
+	for _, member := range copiedWith(d, a) {
+		r := member.Candidate(n).Copy
+		copies = append(copies, r)
+		lasts = lasts || r.FailsItself() || r.RefusesBlur()
+	}
+	return lasts && appdata.AreMixed(copies)
+}
+
+// mixedWords is for a group that isMixed on node n.
+func mixedWords(n node.Name) string {
+	return fmt.Sprintf("the copies of its group on %s are from different moments", n)
+}
+
+// waitsOn reports whether only an operator may start a group on the copies of node n.
+func waitsOn(d *status.Document, a *status.App, n node.Name) bool {
+	return heldDatabase(d, a, n) != "" || isMixed(d, a, n)
+}
+
+// whyItWaits is for a group that waitsOn node n.
+func whyItWaits(d *status.Document, a *status.App, n node.Name) string {
+	if heldDatabase(d, a, n) == "" {
+		return mixedWords(n)
+	}
 	for _, member := range copiedWith(d, a) {
 		if r := member.Candidate(n).Copy; r.Database.Kind != "" && !r.Instant {
 			return trouble.MayNotOpen(r.Database.Kind)
@@ -137,9 +163,9 @@ func copyAgeMS(d *status.Document, a *status.App, n node.Name) (age int64) {
 func copyToOffer(d *status.Document, a *status.App) node.Name {
 	best := bestIncomplete(a)
 	for _, c := range a.Candidates {
-		age, held := copyAgeMS(d, a, c.Node), heldDatabase(d, a, c.Node) != ""
+		age, held := copyAgeMS(d, a, c.Node), waitsOn(d, a, c.Node)
 		isBetter := age > 0 && age < copyAgeMS(d, a, best)
-		if held != (heldDatabase(d, a, best) != "") {
+		if held != waitsOn(d, a, best) {
 			isBetter = !held
 		}
 		if c.Standing == status.StandingIncomplete && isBetter {
@@ -157,7 +183,7 @@ func withOlderCopies(d *status.Document, a *status.App, without []node.Name) []n
 	made := map[node.Name]policy.Time{} // the nodes also compare sums
 	var newest policy.Time
 	ready := status.Except(a.NodesWhere(isReady), without)
-	free := slices.DeleteFunc(slices.Clone(ready), func(n node.Name) bool { return heldDatabase(d, a, n) != "" })
+	free := slices.DeleteFunc(slices.Clone(ready), func(n node.Name) bool { return waitsOn(d, a, n) })
 	if len(free) == 0 {
 		free = ready
 	}

@@ -146,6 +146,8 @@ func failOverApp(d *status.Document, a *status.App, all []Forecast, load map[nod
 		return homeless("no other node can run it%s", obstaclesOf(a, without))
 	case heldDatabase(d, a, next) != "":
 		return homeless("it has a database, so it waits for its machine. To start it on a copy, you would have to run: regent accept %s --on %s", a.Name, next)
+	case isMixed(d, a, next):
+		return homeless("%s, so it waits for its machine. To start it on them, you would have to run: regent accept %s --on %s", mixedWords(next), a.Name, next)
 	case a.Paused:
 		return homeless("a pause holds its failover. To end the pause, run: %s", status.ResumeCommand(pauseOf(d, a)))
 	case a.TimeoutMS == nil && (a.Node == "" || slices.Contains(slices.Concat(a.Nodes...), a.Node)):

@@ -21,11 +21,33 @@ func (f *finder) copies(a *status.App) {
 	for _, c := range a.Candidates {
 		if t := copyTrouble(f.Document, a, c); t.Kind != "" {
 			t.App, t.Node, t.Text = a.Name, c.Node, fmt.Sprintf("%s: %s", a.Name, t.Text)
+			if c.Copy.Failure != "" {
+				t.Advice = groupWords(f.Document, a, c) + t.Advice
+			}
 			f.add(t)
 		}
 		f.setAside(a, c)
 	}
 	f.blurredCopies(a)
+}
+
+// groupWords says what the failing copies of one member mean for its group. It is empty, or ends with a space.
+func groupWords(d *status.Document, a *status.App, c status.Candidate) string {
+	members := copiedWith(d, a)
+	holdsBack := func(member *status.App) bool {
+		r := member.Candidate(c.Node).Copy
+		return r.FailsItself() && r.Failure != appdata.Shared
+	}
+	isBlurred := func(member *status.App) bool { return !member.Candidate(c.Node).Copy.Instant }
+	switch {
+	case len(members) < 2, c.Standing == status.StandingNoData:
+		return ""
+	case isMixed(d, a, c.Node):
+		return fmt.Sprintf("The group can't fail over to %s, whose copies are from different moments. ", c.Node)
+	case slices.ContainsFunc(members, holdsBack) && !slices.ContainsFunc(members, isBlurred):
+		return fmt.Sprintf("%s keeps the last common instant of the group. ", c.Node)
+	}
+	return ""
 }
 
 // copyTrouble returns why a node has no recent copy, or can't give one. The Kind is empty if nothing is wrong.
@@ -68,7 +90,7 @@ func copyTrouble(d *status.Document, a *status.App, c status.Candidate) (t troub
 	case r.Untried && a.Node != "" && c.Node != a.Node:
 		t.Kind, t.Text = trouble.FirstCopy, fmt.Sprintf("%s can't take over until it has an instant of the database", c.Node)
 		t.Advice = "regent makes that copy by itself. " + toWatch
-	case r.KeepsOldInstant(): // blurredCopies names the cause
+	case r.RefusesBlur(): // blurredCopies names the cause
 	case c.HasCopyKey() && a.State == status.AppRunning && a.CopyRound.ID == 0 && isOverdue(d, a, c):
 		t.Kind, t.Text = trouble.CopyOverdue, fmt.Sprintf("the copy on %s is %s, but copy_every is %v", c.Node, trouble.Behind(Lag(c)), longestInterval(d, a))
 		t.Advice = "Check the disks and the network, or raise copy_bandwidth or copy_every"
@@ -89,7 +111,7 @@ func toRepairCopies(wayOut string, n node.Name) string {
 // Otherwise nothing is broken, so the check fails only when the standby has fallen behind.
 func outOfStepTrouble(d *status.Document, a *status.App, c status.Candidate) trouble.Trouble {
 	for _, member := range copiedWith(d, a) {
-		if theirs := member.Candidate(c.Node); theirs.Copy.Failure != "" && !theirs.Copy.OutOfStep {
+		if theirs := member.Candidate(c.Node); theirs.Copy.FailsItself() {
 			return copyTrouble(d, member, theirs)
 		}
 	}
@@ -200,8 +222,11 @@ func (f *finder) blurredCopies(a *status.App) {
 	} else if c, ok := standbyWith(appdata.CopyReport.KeepsOldInstant); ok {
 		db := c.Copy.Database
 		text := fmt.Sprintf("%s keeps an old instant of the %s database (%s), and gets no new one", c.Node, db.Kind, db.Path)
+		if isMixed(f.Document, a, c.Node) {
+			text = fmt.Sprintf("it can't fail over, because %s. That node keeps an old instant of the %s database (%s)", mixedWords(c.Node), db.Kind, db.Path)
+		}
 		add(trouble.DatabaseCopies, text, c.Copy.Blur)
-	} else if c, ok := standbyWith(func(r appdata.CopyReport) bool { return r.Blur != "" }); ok {
+	} else if c, ok := standbyWith(func(r appdata.CopyReport) bool { return r.Blur != "" && !r.Instant }); ok {
 		add(trouble.CopyBlurred, fmt.Sprintf("the files of the copy on %s are from different moments", c.Node), c.Copy.Blur)
 	} else if c, ok := standbyWith(func(r appdata.CopyReport) bool { return r.Tight != "" }); ok {
 		cause, wayOut := splitBlur(c.Copy.Tight)

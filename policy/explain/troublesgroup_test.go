@@ -101,3 +101,34 @@ func TestCopiesOfAGroupNameTheMemberWithTheCause(t *testing.T) {
 		}
 	}
 }
+
+func TestTheCheckSaysWhetherAGroupKeepsOneInstant(t *testing.T) {
+	every := policy.Duration(time.Minute)
+	instant := func(at policy.Time) appdata.CopyReport {
+		return appdata.CopyReport{Every: every, Made: at, Instant: true, Origin: appdata.Origin{Node: "n1@h", At: at}}
+	}
+	for _, c := range []struct {
+		gitAt policy.Time
+		fails bool
+		want  string
+	}{
+		{2, true, "n2@h keeps the last common instant of the group"},
+		{1, true, "The group can't fail over to n2@h, whose copies are from different moments"},
+		{1, false, ""}, // between two commits
+	} {
+		d := groupOfThree()
+		for i := range d.Apps {
+			d.Apps[i].Candidates[0].Copy.Every = every
+			d.Apps[i].Candidates[1].Copy = instant(2)
+		}
+		git := instant(c.gitAt)
+		if c.fails {
+			git.Failure, git.Error = appdata.Full, "it lacks room"
+		}
+		d.Apps[1].Candidates[1].Copy = git
+		got := strings.Join(explain.Troubles(d).Sentences(), "\n")
+		if !strings.Contains(got, c.want) || c.want == "" && got != "" {
+			t.Errorf("want %q, got %q", c.want, got)
+		}
+	}
+}

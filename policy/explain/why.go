@@ -329,8 +329,8 @@ func ruleOf(a *status.App, d *status.Document) string {
 		return strandedRule(a)
 	case a.Cause == status.CauseStaysWithData:
 		words += ". " + trouble.ToMoveData(Copier(d, a), a.Name, bestIncomplete(a))
-	case a.Cause == status.CauseAwaitsData && heldDatabase(d, a, copyToOffer(d, a)) != "":
-		words += ": " + whyDatabaseWaits(d, a, copyToOffer(d, a))
+	case a.Cause == status.CauseAwaitsData && waitsOn(d, a, copyToOffer(d, a)):
+		words += ": " + whyItWaits(d, a, copyToOffer(d, a))
 	case a.Cause == status.CauseAwaitsData && a.FailoverAt != 0:
 		words += ". If {holder} is not back at " + d.TimeText(a.FailoverAt) + ", the app starts on that copy"
 	case a.Cause == status.CauseTimeout && a.FailoverAt != 0:

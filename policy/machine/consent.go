@@ -162,7 +162,7 @@ func (m *facts) mayLack(a *app, n node.Name) []holding {
 // lostInTheEnd returns data that node n would give up sooner or later, unless a holder returns. Otherwise the result is empty.
 func (m *facts) lostInTheEnd(paused bool, a *app, n node.Name) (lost []dataLoss) {
 	for _, h := range m.mayLack(a, n) {
-		fate := m.fateOf(h)
+		fate := m.fateOf(h, n)
 		if fate == appdata.Present && m.reportOf(h.app, h.holder).phase == "" { // its lease may be about to end
 			fate = appdata.Lost
 		}

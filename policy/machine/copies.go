@@ -318,7 +318,17 @@ func (k keeping) isBetterOn(n, other node.Name) bool {
 }
 
 func (k keeping) waitsOn(n node.Name) bool {
-	return slices.ContainsFunc(k.m.lackedOn(k.head, n), func(h holding) bool { return k.m.dataOn(h.app, n).Copy.Waits })
+	waits := func(h holding) bool { return k.m.dataOn(h.app, n).Copy.Waits || k.m.isMixedOn(h.app, n) }
+	return slices.ContainsFunc(k.m.lackedOn(k.head, n), waits)
+}
+
+// isMixedOn reports whether node n has the members of the app's group from different moments. A job is copied alone.
+func (m *facts) isMixedOn(a *app, n node.Name) bool {
+	var copies []appdata.CopyReport
+	for _, b := range m.group(a) {
+		copies = append(copies, m.dataOn(b, n).Copy)
+	}
+	return appdata.AreMixed(copies)
 }
 
 // isNewerOn reports whether the copies of the group on one node are newer than on another.

@@ -107,6 +107,10 @@ func (m *facts) dataDependsOnPeers(a *app) bool {
 	if m.anyHolder(a, func(mb *member) bool { return !mb.isUp() }) {
 		return true
 	}
+	isBehind := func(_ *member, ab *AppHeartbeat) bool { return ab.Data.Behind }
+	if a.data.Behind || a.HasData && m.anyReport(a, isBehind) {
+		return true
+	}
 	outdates := func(_ *member, ab *AppHeartbeat) bool { return ab.Data.Outdates(a.data) }
 	return !a.HasData && m.othersNameData(a) || a.data.State == appdata.Fit && (a.data.Blank > 0 || a.data.First.Known || m.anyReport(a, outdates))
 }

@@ -208,6 +208,7 @@ func (m *facts) patience(paused bool, h holding, n node.Name) appdata.Patience {
 	}
 	p.Stranded = h.isProven()
 	p.Database = m.dataOn(h.app, n).Copy.Waits
+	p.Mixed = m.isMixedOn(h.app, n)
 	if head.Spec.Timeout != policy.Infinite {
 		p.Timeout = head.timeout()
 	}
@@ -216,7 +217,7 @@ func (m *facts) patience(paused bool, h holding, n node.Name) appdata.Patience {
 
 func (m *facts) waitEnds(h holding, n node.Name) Instant {
 	paused := m.pauseOf(m.placer(h.app)) != nil
-	wait := m.patience(paused, h, n).Wait(m.fateOf(h))
+	wait := m.patience(paused, h, n).Wait(m.fateOf(h, n))
 	if wait == appdata.Forever {
 		return never
 	}
@@ -229,13 +230,16 @@ func (m *facts) waitEnds(h holding, n node.Name) Instant {
 	return since.Add(wait)
 }
 
-func (m *facts) fateOf(h holding) appdata.Fate {
+// fateOf returns what has become of the holder, for a start on node n.
+func (m *facts) fateOf(h holding, n node.Name) appdata.Fate {
 	mb, phase := m.memberOf[h.holder], m.reportOf(h.app, h.holder).phase
 	switch {
 	case m.isDrainedWithLoss(h.holder):
 		return appdata.Needless
 	case phase == PhaseUp && !appdata.MayHold(h.holder, m.dataOn(h.app, h.holder)):
 		return m.fateWithoutData(h)
+	case phase == PhaseUp && m.supersedesHolder(h, n):
+		return appdata.Behind
 	case phase != "", mb != nil && mb.liveSession() != nil, m.hearsSuccessor(mb):
 		return appdata.Present
 	case mb == nil && !h.app.listed(h.holder) && !h.isStranded: // the data comes from another cluster
@@ -248,10 +252,22 @@ func (m *facts) fateOf(h holding) appdata.Fate {
 	return appdata.Lost
 }
 
+// supersedesHolder reports whether node n has later data than the holder, which then leaves the group to it. One member is enough,
+// because the others may have written nothing. A holder that has claimed the group starts on what it has.
+func (m *facts) supersedesHolder(h holding, n node.Name) bool {
+	isLater := func(b *app) bool { return m.dataOn(b, n).Supersedes(m.dataOn(b, h.holder)) }
+	return !h.isStranded && slices.ContainsFunc(m.groupOrSelf(h.app), isLater) && !m.isOwnedByHolder(h)
+}
+
+func (m *facts) isOwnedByHolder(h holding) bool {
+	rec := m.placer(h.app).rec
+	return rec != nil && rec.Owner.Node == h.holder && m.live(rec.Owner)
+}
+
 // fateWithoutData is for a holder that is up, and does not find its data.
 func (m *facts) fateWithoutData(h holding) appdata.Fate {
-	switch rec := m.placer(h.app).rec; {
-	case rec != nil && rec.Owner.Node == h.holder && m.live(rec.Owner): // it repairs its stamp, or its next start is refused
+	switch {
+	case m.isOwnedByHolder(h): // it repairs its stamp, or its next start is refused
 		return appdata.Present
 	case m.dataOn(h.app, h.holder).Vanished:
 		return appdata.Emptied

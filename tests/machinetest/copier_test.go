@@ -213,6 +213,9 @@ func (c *copier) commit(a *attempt) error {
 		c.blur = "the files keep changing"
 	}
 	if c.blur == "" || !c.kept.caution.KeepsInstant(c.standby().Own.Copy, a.source.Round) {
+		if appdata.NeedsStampForCopy(confirmed, true) {
+			a.from.stampForCopy()
+		}
 		c.stamp = appdata.Dated(confirmed[0].Stamp, a.offered[0].Time, c.blur == "")
 	}
 	return nil
@@ -221,4 +224,11 @@ func (c *copier) commit(a *attempt) error {
 func (c *copier) end(err error) {
 	c.attempt = nil
 	c.schedule.End(time.Duration(c.kept.now), err, appdata.FailureOf(err))
+}
+
+func (c *copier) stampForCopy() {
+	if c.isInUse() {
+		c.stamp = c.stamp.Later(c.kept.date())
+		c.kept.record.Dirs = map[string]appdata.Entry{"/data": {Stamp: c.stamp}}
+	}
 }

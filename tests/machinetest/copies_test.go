@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/appdata"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/tests/kit/scope"
 )
@@ -247,6 +248,59 @@ func TestTheNewestCopyReplacesALostHolder(t *testing.T) {
 	k.on("n1").bootAndLook()
 	k.run(10 * time.Second)
 	k.want("n1", 2, 1)
+}
+
+// failPower kills all nodes. n1 then has this stamp.
+func (k *keptCluster) failPower(onN1 appdata.Stamp) {
+	for _, n := range k.nodes {
+		n.kill()
+	}
+	k.on("n1").stamp = onN1
+}
+
+func (k *keptCluster) bootAndRun(names ...string) {
+	for _, name := range names {
+		k.on(name).bootAndLook()
+	}
+	k.run(30 * time.Second)
+}
+
+func TestAHolderFromASnapshotYieldsToALaterCopy(t *testing.T) {
+	k := keptOnN1(t)
+	k.on("n2").early = failingCopy // so its copy is older than the snapshot
+	snapshot := k.on("n1").stamp
+	k.run(time.Minute)
+	k.failPower(snapshot)
+	k.copiesGo(failingCopy, failingCopy) // so the app does not move back
+	k.bootAndRun("n1", "n2", "n3")
+	k.want("n3", 1, 1)
+}
+
+func TestAHolderFromASnapshotReportsTheLossIfNoLaterCopyIsUp(t *testing.T) {
+	k := keptOnN1(t)
+	k.on("n2").early = failingCopy
+	snapshot := k.on("n1").stamp
+	k.run(time.Minute)
+	k.failPower(snapshot)
+	k.bootAndRun("n1", "n2")
+	k.want("n1", 1, 1)
+	offered, err := k.on("n1").offer()
+	if err != nil {
+		t.Fatal(err)
+	}
+	replaced, err := appdata.Replace(k.record, k.on("n3").name, k.on("n3").found(), offered)
+	if err != nil || !replaced[0].Unique {
+		t.Errorf("n3 would set nothing aside: %+v, %v", replaced, err)
+	}
+}
+
+func TestAHolderKeepsItsAppAfterAPowerFailure(t *testing.T) {
+	k := keptOnN1(t)
+	k.run(time.Minute)
+	k.on("n2").stamp = k.on("n2").stamp.Later(k.date()) // as after a copy that has brought no change
+	k.failPower(k.on("n1").stamp)
+	k.bootAndRun("n1", "n2", "n3")
+	k.want("n1", 1, 0)
 }
 
 // n1 leaves the app to the holder n3. So n3 must not wait for n2, which has got no start command.

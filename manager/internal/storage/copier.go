@@ -132,6 +132,7 @@ func (c *Copier) conclude(ctx context.Context, err error) {
 	now := c.node.now()
 	before := c.schedule.Fill(now, appdata.CopyReport{})
 	c.attempt = nil
+	c.instants.musters = false
 	if err != nil {
 		c.log.Debug("a copy of the data has failed", "cause", err)
 	}

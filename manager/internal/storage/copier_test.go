@@ -1,13 +1,17 @@
 package storage
 
 import (
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 	"unicode/utf8"
 
+	"github.com/regent/regent/manager/internal/storage/dircopy"
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/appdata"
 )
 
@@ -82,5 +86,36 @@ func TestOnlyALastCopyNeedsALookAfterItsCommit(t *testing.T) {
 	a.source.Round = appdata.Round{ID: 1, Last: true}
 	if err := a.outcome(t.Context(), nil); !errors.Is(err, away) {
 		t.Errorf("a last copy without a look: %v", err)
+	}
+}
+
+func TestAMemberWaitsUntilItsFailingMateHasAnInstant(t *testing.T) {
+	web := newHolder(t).Copier
+	db := web.node.Of("db")
+	web.data.Group = []policy.App{"db", "web"}
+	db.configure(web.data)
+	web.lastLook.Store(&appdata.Report{State: appdata.Fit})
+	db.lastLook.Store(&appdata.Report{State: appdata.Fit})
+	check := func(round appdata.Round) error {
+		a := &attempt{Copier: web, data: web.data, source: appdata.Source{Round: round}}
+		a.mates = a.findMates()
+		return a.checkMates()
+	}
+	db.conclude(t.Context(), dircopy.ErrFull)
+	if err := check(appdata.Round{}); !errors.Is(err, appdata.ErrOutOfStep) {
+		t.Errorf("beside a mate that lacks room: %v", err)
+	}
+	if err := check(appdata.Round{ID: 1, Last: true}); err != nil {
+		t.Errorf("in the last copy of a move: %v", err)
+	}
+
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel() // the mate waits no longer than it needs to hurry this member
+	again := &attempt{Copier: db, mates: []*Copier{web}, began: time.Hour}
+	if _, err := again.awaitMates(ctx, 7); !errors.Is(err, context.Canceled) {
+		t.Fatalf("the mate has not waited: %v", err)
+	}
+	if err := check(appdata.Round{}); err != nil || !web.instants.hurried {
+		t.Errorf("when the mate has an instant: %v, hurried: %v", err, web.instants.hurried)
 	}
 }

@@ -21,7 +21,7 @@ type attempt struct {
 	data     Data
 	source   appdata.Source
 	began    time.Duration
-	mates    []*Copier // the other members of the group whose copies work
+	mates    []*Copier // see appdata.IsMate
 	runsHere bool
 	cancel   context.CancelFunc
 
@@ -141,7 +141,10 @@ func (a *attempt) copy(ctx context.Context) (failure error) {
 			a.dropInstant()
 		}
 	}()
-	a.mates = a.workingMates()
+	a.mates = a.findMates()
+	if err := a.checkMates(); err != nil {
+		return err
+	}
 	var tried policy.Time
 	for try := 1; ; try++ {
 		got, err := a.fetch(ctx, tried, try == triesMax)
@@ -242,7 +245,8 @@ func (a *attempt) fetch(ctx context.Context, tried policy.Time, isLastTry bool) 
 		return got, err
 	}
 	isBlurred := fetched.Blur != "" || r.Wish == nil && !appdata.AreFinal(begin.Stamps)
-	if err := send(conn, request{App: a.app, Blurred: isBlurred && fetched.Database == dircopy.Database{}}); err != nil {
+	again := request{App: a.app, Blurred: isBlurred && fetched.Database == dircopy.Database{}, Same: !fetched.Changes}
+	if err := send(conn, again); err != nil {
 		return got, err
 	}
 	end, err := receiveOffer(conn, a.source.Holder)
@@ -294,6 +298,7 @@ func (a *attempt) wish(ctx context.Context, r *dircopy.Request, tried policy.Tim
 	a.mu.Lock()
 	keeps := a.caution().KeepsInstant(own.Copy, a.source.Round)
 	a.mu.Unlock()
+	keeps = keeps || own.Copy.Instant && a.mateKeepsInstant()
 	r.Wish = &dircopy.Wish{After: max(tried, own.Copy.Made)}
 	if a.source.Round.ID != 0 && tried == 0 {
 		r.Wish.Within = policy.Duration(appdata.RoundAge)

@@ -107,6 +107,9 @@ func (o *opened) read(path string) (err error) {
 	if o.Stamp, err = o.readStamp(); err != nil {
 		return err
 	}
+	if err := o.readInterim(); err != nil {
+		return err
+	}
 	for {
 		names, err := dir.Readdirnames(1)
 		if o.Empty = err == io.EOF; o.Empty {

@@ -33,6 +33,8 @@ type owner struct {
 	lacks  atomic.Pointer[string] // of a job: the Dir.Name that its last run has not created
 	pins   sync.Map               // Dir.Name → *os.File: the stamped directories of the instance, so that the owner notices if one is moved away
 
+	wishes atomic.Pointer[stampWishes] // of the latest instance; nil: there was none
+
 	// The turn guards the rest.
 	epoch    policy.Epoch             // of the last start that the store has confirmed
 	held     map[string]held          // by Dir.Name
@@ -177,6 +179,9 @@ func (o *owner) stamp(ctx context.Context, dir *opened, e appdata.Entry) error {
 	} else if err == nil && !dir.IsBlank() {
 		err = dir.removeStamp()
 	}
+	if err == nil && dir.Kept && (e.Final != 0 || e.Empty) {
+		dir.dropInterim()
+	}
 	if err != nil {
 		o.troubled = fmt.Errorf("can't write a stamp into %s: %s", dir.Name, cause(err))
 		return o.troubled
@@ -225,19 +230,28 @@ func (o *owner) save(ctx context.Context, old appdata.Stored) error {
 }
 
 // keepStamping runs beside an instance. Its troubles never end the app.
-func (o *owner) keepStamping(ctx context.Context, i *run.Instance, dirs []Dir) {
+func (o *owner) keepStamping(ctx context.Context, i *run.Instance, dirs []Dir, wishes *stampWishes) {
+	defer close(wishes.ended)
 	started := time.Now()
+	var wish chan struct{}
 	for told := ""; i.AwaitThaw(ctx); { // a frozen instance may have a successor
 		if !async.Closed(i.Started()) {
 			started = time.Now()
 		}
 		isProven := time.Since(started) > provenAfter
+		isWished := wish != nil
 		err := o.inTurn(ctx, func(ctx context.Context) error {
+			if isWished {
+				o.stampInterim(ctx, dirs)
+			}
 			if isProven && !o.still.Load() {
 				o.keepStart()
 			}
 			return o.refresh(ctx, dirs, running)
 		})
+		if isWished {
+			close(wish)
+		}
 		if ctx.Err() != nil {
 			return
 		}
@@ -249,7 +263,7 @@ func (o *owner) keepStamping(ctx context.Context, i *run.Instance, dirs []Dir) {
 			told = trouble
 			o.Remark(o.app, trouble)
 		}
-		async.Sleep(ctx, async.UntilBeat(lookEvery))
+		wish = wishes.await(ctx)
 	}
 }
 

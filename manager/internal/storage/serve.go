@@ -49,6 +49,9 @@ func (c *Copier) serve(ctx context.Context, conn net.Conn) error {
 	if err != nil {
 		return refuse(conn, err)
 	}
+	if begin.Stamps, err = c.withGroupEnd(ctx, data, begin.Stamps); err != nil {
+		return refuse(conn, err)
+	}
 	if begin.NumericIDs, err = data.KeepsNumbers(ctx); err != nil {
 		return refuse(conn, err)
 	}
@@ -92,6 +95,9 @@ func (c *Copier) serve(ctx context.Context, conn net.Conn) error {
 	if whyNot != nil {
 		return refuse(conn, whyNot)
 	}
+	if appdata.NeedsStampForCopy(end.Stamps, !again.Same) {
+		c.node.Stamps.StampNow(ctx, c.app)
+	}
 	if again.Blurred {
 		end.Rewritten = c.findRewritten(ctx, data, places)
 	}
@@ -129,6 +135,22 @@ func (c *Copier) offer(ctx context.Context, data Data) (o offer, _ []Place, _ er
 		err = fmt.Errorf("%w. %s %s --on %s", err, wayOut, c.app, moment.Node)
 	}
 	return o, own.Places, err
+}
+
+// withGroupEnd lets a standby tell whether the final copies of a group are from the same stop.
+func (c *Copier) withGroupEnd(ctx context.Context, data Data, offered []appdata.Entry) ([]appdata.Entry, error) {
+	if len(data.Group) < 2 || !appdata.AreFinal(offered) {
+		return offered, nil
+	}
+	var group []appdata.Found
+	for _, app := range data.Group {
+		member, err := c.node.Stamps.See(ctx, app, c.node.Of(app).present().Dirs)
+		if err != nil {
+			return nil, err
+		}
+		group = append(group, member.Found...)
+	}
+	return appdata.WithGroupEnd(offered, group), nil
 }
 
 // isHeld reports whether any member of the app's group runs. Each one may write to the directories.

@@ -198,3 +198,67 @@ func TestTheStandbysShareTheBandwidth(t *testing.T) {
 		}
 	})
 }
+
+// A snapshot from before a copy must be behind the record, or the holder would start on it as if nothing had happened.
+func TestTheHolderStampsBeforeAStandbyCommitsChanges(t *testing.T) {
+	s := &site{t: t, stored: appdata.Stored{Record: appdata.Record{App: "db"}}, epoch: 1}
+	a, h := s.host("a@h"), newHolder(t)
+	a.dirs[0].Kept = true
+	h.data.Dirs, h.data.Group = a.dirs, []policy.App{"db"}
+	h.node.Stamps = a.Stamper
+	h.node.Steer("db", appdata.Steering{Nodes: []node.Name{"a@h", "b@h"}})
+	h.node.Of("db").configure(h.data)
+	stop, err := a.restart()
+	must(t, err)
+	keeper, target := dircopy.NewKeeper("db", t.TempDir()), filepath.Join(t.TempDir(), "data")
+
+	// copyOnce reports whether a snapshot from before the copy is behind afterwards.
+	copyOnce := func(saysSame bool) bool {
+		before, err := a.See(t.Context(), "db", a.dirs)
+		must(t, err)
+		conn, _, err := h.ask(t, "b@h", "db")
+		must(t, err)
+		must(t, send(conn, choice{Dirs: []int{0}, Except: true}))
+		got, err := keeper.Fetch(t.Context(), conn, dircopy.Request{Targets: []dircopy.Target{{Path: target}}, Covers: []dircopy.Cover{{}}})
+		must(t, err)
+		if !got.Changes {
+			t.Error("a copy into an empty directory brings no changes")
+		}
+		must(t, send(conn, request{App: "db", Same: saysSame}))
+		_, err = receiveOffer(conn, "a@h")
+		must(t, err)
+		must(t, keeper.Tidy(t.Context()))
+		after, err := a.See(t.Context(), "db", a.dirs)
+		must(t, err)
+		if appdata.Judge(after.Record, "a@h", after.Found).Behind {
+			t.Error("the holder's present data is behind")
+		}
+		return appdata.Judge(after.Record, "a@h", before.Found).Behind
+	}
+	if copyOnce(true) {
+		t.Error("a copy without changes has cost a stamp")
+	}
+	if !copyOnce(false) {
+		t.Error("the snapshot passes for the present data")
+	}
+	stop()
+	if _, err := os.Stat(a.file() + ".interim"); err == nil {
+		t.Error("the interim stamp has outlasted the app")
+	}
+}
+
+func TestFinalCopiesOfAGroupNameItsEnd(t *testing.T) {
+	h, mate := newHolder(t), newHolder(t)
+	later := finalStamp
+	later.Time += 500
+	text, err := TextForCopy(later)
+	must(t, err)
+	must(t, os.WriteFile(filepath.Join(mate.dir, FileName("db")), text, 0o644))
+	h.data.Group = []policy.App{"db", "web"}
+	h.node.Of("db").configure(mate.data)
+	_, o, err := h.ask(t, "b@h", "web")
+	must(t, err)
+	if got := o.Stamps[0]; got.Time != finalStamp.Time || got.GroupEnd != later.Time {
+		t.Errorf("got %+v", got)
+	}
+}

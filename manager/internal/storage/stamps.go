@@ -75,6 +75,7 @@ const (
 	releaseMax = 2 * time.Second       // how long an unmount waits for the stamps before the status says so
 	finalMax   = 10 * time.Second      // how long the end of an instance waits for its stamps, unless it has a mount
 	leaseEvery = 20 * time.Millisecond // how often it looks at the lease meanwhile
+	wishMax    = 5 * time.Second       // how long a copy waits for its stamp
 	retryPause = 200 * time.Millisecond
 )
 
@@ -129,7 +130,9 @@ func (st *Stamper) take(i *run.Instance, s run.Start, dirs []Dir, isStill bool) 
 	if o.remote.Load() { // only a kill closes its files, which writes their pages and frees their locks
 		i.BarFreeze("its data is on a network file system")
 	}
-	stop := async.Start(context.Background(), func(ctx context.Context) { o.keepStamping(ctx, i, dirs) })
+	wishes := &stampWishes{next: make(chan chan struct{}), ended: make(chan struct{})}
+	o.wishes.Store(wishes)
+	stop := async.Start(context.Background(), func(ctx context.Context) { o.keepStamping(ctx, i, dirs, wishes) })
 	return sync.OnceValue(func() error {
 		stop()
 		o.release(i, dirs, true)

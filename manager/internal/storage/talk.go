@@ -21,6 +21,7 @@ type request struct {
 	App policy.App `json:"app"`
 
 	Blurred bool `json:"blurred,omitempty"` // in the second request: the standby has got no instant
+	Same    bool `json:"same,omitempty"`    // in the second request: the standby has had all these files before
 }
 
 type offer struct {

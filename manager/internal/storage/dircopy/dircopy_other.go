@@ -72,6 +72,7 @@ type Fetched struct {
 	Verdict  Verdict
 	Blur     string
 	Bare     []bool
+	Changes  bool
 }
 
 // NewKeeper returns a Keeper that refuses to fetch.

@@ -31,6 +31,7 @@ type Fetched struct {
 	Verdict  Verdict  // the answer to the Wish
 	Blur     string   // why the copy is not the instant of the Verdict
 	Bare     []bool   // for each target: all of its files are left out
+	Changes  bool     // it differs from a target in more than the stamp
 
 	keeper  *Keeper
 	changes []change
@@ -132,6 +133,7 @@ func (k *Keeper) fetchAll(t *talk, r Request, m *meter, result *Fetched) error {
 		m.finishTarget()
 		result.Bare = append(result.Bare, isBare)
 		result.Blur = cmp.Or(result.Blur, f.blur)
+		result.Changes = result.Changes || f.change.Files
 		result.changes = append(result.changes, f.change)
 		if result.Database == (Database{}) {
 			result.Database = f.database

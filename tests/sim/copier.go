@@ -28,19 +28,32 @@ type copier struct {
 
 // transfer is one attempt.
 type transfer struct {
+	data    *dataset
 	from    *simNode
 	stamper *stamper // of that process
 	source  appdata.Source
 	offered []appdata.Entry
 	content content // at the begin
+	seen    seen    // the same
 	torn    bool
 	instant instant // the zero value: the holder has got none
+
+	refusal error       // at the begin
+	mates   []*transfer // see groupcopies.go
+}
+
+// staged is a copy before its commit.
+type staged struct {
+	directory
+	data   *dataset
+	unique bool
 }
 
 // instant is what the data has been at one moment. The standbys share it.
 type instant struct {
 	at      policy.Time
 	content content
+	seen    seen
 	writer  *run
 }
 
@@ -52,6 +65,7 @@ const (
 	allCopiesFail
 	lastCopiesFail
 	instantsFail
+	oneMemberFails // simNode.failingApp
 )
 
 var errBroken = errors.New("the stream has broken")
@@ -129,26 +143,40 @@ func (w *World) beginCopy(a *simNode, d *dataset, source appdata.Source) {
 		w.endCopy(a, d, nil)
 		return
 	}
-	t := &transfer{from: from, stamper: from.stampers[d.app], source: source, content: d.dirs[from.index].content, torn: d.isWritten()}
-	var err error
-	if t.offered, err = w.offer(a, d, t); err == nil {
-		_, err = appdata.Replace(st.watched, a.name, d.see(a), t.offered)
+	if w.isHeldBack(a, d, source.Round) {
+		w.endCopy(a, d, appdata.ErrOutOfStep)
+		return
 	}
-	if err != nil {
-		w.endCopy(a, d, w.standbyNow(a, d).Outcome(source, err))
+	t := w.newTransfer(a, d, from, source)
+	if t.refusal != nil {
+		w.endCopy(a, d, w.standbyNow(a, d).Outcome(source, t.refusal))
 		return
 	}
 	t.instant, st.transfer = w.instantFor(a, d, t), t
+	if t.instant.at != 0 && !appdata.AreFinal(t.offered) {
+		t.mates = w.beginForMates(a, d, t)
+	}
 	takes := w.copyTime()
 	if w.round.faults {
 		w.copiesEnd = max(w.copiesEnd, w.now+takes)
 	}
 	w.onNode(a, takes, func() {
 		if st.transfer == t {
-			failure := w.commitCopy(a, d, t)
+			failure := w.commitCopy(a, t)
 			w.endCopy(a, d, w.standbyNow(a, d).Outcome(source, failure))
 		}
 	})
+}
+
+func (w *World) newTransfer(a *simNode, d *dataset, from *simNode, source appdata.Source) *transfer {
+	dir := d.dirs[from.index]
+	t := &transfer{data: d, from: from, stamper: from.stampers[d.app], source: source, content: dir.content, seen: dir.seen, torn: d.isWritten()}
+	t.offered, t.refusal = w.offer(a, d, t)
+	if t.refusal == nil {
+		t.offered = w.withGroupEnd(from, d, t.offered)
+		_, t.refusal = appdata.Replace(a.stampers[d.app].watched, a.name, d.see(a), t.offered)
+	}
+	return t
 }
 
 // instantFor returns a new instant, or the last one if the standby lacks it.
@@ -156,14 +184,20 @@ func (w *World) instantFor(a *simNode, d *dataset, t *transfer) instant {
 	if d.noInstants || a.copyFault == instantsFail {
 		return instant{}
 	}
-	last := d.instant
 	ageMax := d.every / 2
 	if t.source.Round.ID != 0 {
 		ageMax = min(ageMax, appdata.RoundAge)
 	}
-	isRecent := last.writer == d.writer && w.date().Sub(last.at) < ageMax
-	if !isRecent || last.at <= d.dirs[a.index].stamp.Time || !d.isWritten() {
-		d.instant = instant{w.date(), t.content, d.writer}
+	needsNew := func(d *dataset) bool {
+		last := d.instant
+		isRecent := last.writer == d.writer && w.date().Sub(last.at) < ageMax
+		return !isRecent || last.at <= d.dirs[a.index].stamp.Time || !d.isWritten()
+	}
+	if group := w.copiedTogether(d); slices.ContainsFunc(group, needsNew) {
+		for _, member := range group {
+			dir := member.dirs[t.from.index]
+			member.instant = instant{w.date(), dir.content, dir.seen, member.writer}
+		}
 	}
 	w.noteInstant(d, t.source.Round)
 	return d.instant
@@ -193,45 +227,84 @@ func (w *World) offer(to *simNode, d *dataset, t *transfer) ([]appdata.Entry, er
 	return appdata.Offer(t.stamper.watched, moment, d.see(a))
 }
 
-func (w *World) commitCopy(a *simNode, d *dataset, t *transfer) error {
-	if a.copyFault == allCopiesFail || a.copyFault == lastCopiesFail && t.source.Round.Last {
-		return errBroken
+func (w *World) commitCopy(a *simNode, t *transfer) error {
+	own, err := w.fetch(a, t)
+	if err != nil {
+		return err
+	}
+	ofMates, err := w.muster(a, t)
+	if err != nil {
+		return err
+	}
+	w.commit(a, own)
+	for _, theirs := range ofMates {
+		isCutShort := w.round.faults && w.data.happens(0.05)
+		if !isCutShort {
+			w.commit(a, theirs)
+		}
+	}
+	return nil
+}
+
+// commit takes the result of fetch. The attempt of a mate may have brought a later copy meanwhile.
+func (w *World) commit(a *simNode, s *staged) {
+	if s == nil {
+		return
+	}
+	has := s.data.dirs[a.index].stamp
+	isOlder := has.SameOwner(s.stamp) && has.Age > s.stamp.Age && s.stamp.Final == 0
+	if isOlder && len(w.copiedTogether(s.data)) > 1 {
+		return
+	}
+	w.replace(a, s.data, s.directory, s.unique)
+}
+
+// fetch returns nil if the standby keeps what it has.
+func (w *World) fetch(a *simNode, t *transfer) (*staged, error) {
+	d := t.data
+	switch {
+	case t.refusal != nil:
+		return nil, t.refusal
+	case a.copyFault == allCopiesFail, a.copyFault == lastCopiesFail && t.source.Round.Last, a.copyFault == oneMemberFails && a.failingApp == d.app:
+		return nil, errBroken
 	}
 	end, err := w.offer(a, d, t)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	confirmed, err := appdata.Confirm(t.offered, end)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	replaced, err := appdata.Replace(a.stampers[d.app].watched, a.name, d.see(a), confirmed)
 	if err != nil || replaced[0].Needless {
-		return err
+		return nil, err
 	}
 	st, theirs := a.stampers[d.app], d.dirs[t.from.index]
-	fetched := directory{content: t.instant.content, owners: theirs.owners}
+	fetched := directory{content: t.instant.content, seen: t.instant.seen, owners: theirs.owners}
 	switch {
 	case d.noInstants:
 		st.blur = appdata.NoInstants
 	case appdata.AreFinal(confirmed):
-		st.blur, fetched.content = "", t.content
+		st.blur, fetched.content, fetched.seen = "", t.content, t.seen
 	case t.instant.at != 0:
 		st.blur = ""
 	default:
 		st.blur = "the files keep changing"
-		if d.caution().KeepsInstant(w.standbyNow(a, d).Own.Copy, t.source.Round) {
+		if w.keepsInstant(a, d, t.source.Round) {
 			w.Stats.KeptInstants++
-			return nil
+			return nil, nil
 		}
 		w.checkBlur(a, d, t.source.Round)
 	}
 	if fetched.blurred = st.blur != ""; fetched.blurred {
 		fetched.content, fetched.torn = pick(w.data, t.content, theirs.content), t.torn || theirs.content != t.content
 	}
+	if appdata.NeedsStampForCopy(confirmed, fetched.content != d.dirs[a.index].content) {
+		w.stampForCopy(t.from, d)
+	}
 	fetched.stamp = appdata.Dated(confirmed[0].Stamp, t.instant.at, !fetched.blurred)
-	w.replace(a, d, fetched, replaced[0].Unique)
-	return nil
+	return &staged{fetched, d, replaced[0].Unique}, nil
 }
 
 func (w *World) endCopy(a *simNode, d *dataset, err error) {
@@ -249,9 +322,11 @@ func (w *World) beginCopyFaults() {
 	c := w.data
 	w.duringStorm(c.scale(20*time.Second, 10*time.Minute), func() {
 		a := pick(c, w.nodes...)
-		a.copyFault = pick(c, allCopiesFail, lastCopiesFail, instantsFail)
+		a.copyFault = pick(c, allCopiesFail, lastCopiesFail, instantsFail, oneMemberFails)
+		a.failingApp = pick(c, w.Knobs.Specs...).App
 		w.after(c.scale(time.Second, time.Minute), func() { a.copyFault = noCopyFails })
 	})
+	w.duringStorm(5*time.Minute, func() { w.takeSnapshot(w.datasets[pick(c, w.Knobs.Specs...).App]) })
 }
 
 func (d *dataset) caution() appdata.Caution {

@@ -34,8 +34,12 @@ type content struct {
 	last   int // identifies the last write
 }
 
+// seen is what the members of a group had written before a write.
+type seen map[policy.App]content
+
 type directory struct {
 	content
+	seen  seen // before its last write
 	stamp appdata.Stamp
 	wiped bool
 
@@ -63,12 +67,14 @@ type dataset struct {
 	aside      []*directory
 	owners     int // counts the moves
 	unplanned  int // the last one without a complete copy
+	unrecorded int // counts the copies for which the record has got no stamp
 }
 
 // truth says where the app has last started, and what it has written.
 type truth struct {
-	holder *simNode
-	latest content
+	holder   *simNode
+	latest   content
+	restored bool // the holder has come back from a snapshot since
 }
 
 // knowledge belongs to one node process.
@@ -118,6 +124,7 @@ func (w *World) makeDatasets() {
 		}
 		w.datasets[s.App] = d
 	}
+	w.sharePauses()
 }
 
 func (d *dataset) found(a *simNode) []appdata.Found {
@@ -212,6 +219,8 @@ func (w *World) takeData(r *run) bool {
 		return false
 	}
 	w.checkLoss(a, d)
+	w.checkRestored(a, d, start)
+	w.checkOneMoment(a, d)
 	w.noteOwner(a, d)
 	d.starts++
 	if w.reachesStore(a) {
@@ -223,7 +232,7 @@ func (w *World) takeData(r *run) bool {
 			st.before = &baseline{appdata.Before{Entry: record.Dirs[dirName], Stamp: found[0].Stamp}, d.truth}
 		}
 	}
-	d.truth, d.writer = truth{a, d.dirs[a.index].content}, r
+	d.truth, d.writer = truth{holder: a, latest: d.dirs[a.index].content}, r
 	st.epoch = r.epoch
 	w.stamp(a, d, entries[0].Stamp)
 	return true
@@ -266,6 +275,7 @@ func (w *World) writeData(r *run) {
 	w.writeBefore = append(w.writeBefore, d.latest.last)
 	d.latest = content{d.latest.writes + 1, w.Stats.DataWrites}
 	d.dirs[r.node.index].content = d.latest
+	w.noteSeen(r.node, d)
 	r.node.stampers[r.app].before = nil
 }
 

@@ -121,7 +121,7 @@ func (w *World) whyGiveUp(a *simNode, d *dataset) lossReason {
 	switch {
 	case d.holder == nil:
 		return noReason
-	case d.dirs[d.holder.index].content != d.latest || d.dirs[d.holder.index].wiped:
+	case d.dirs[d.holder.index].content != d.latest || d.dirs[d.holder.index].wiped || d.restored:
 		return holderLostData
 	case w.isLossAccepted(a, d):
 		return lossAccepted
@@ -196,7 +196,7 @@ func (w *World) dataBars(a *simNode, app policy.App) bool {
 		if w.Knobs.isJob(d.app) {
 			return w.holdsService(a, d) && w.awaitsHolder(a, d)
 		}
-		return d.judge(a).State != appdata.Fit || w.awaitsHolder(a, d)
+		return d.judge(a).State != appdata.Fit || w.awaitsHolder(a, d) || w.isSuperseded(a, d)
 	})
 }
 
@@ -220,11 +220,12 @@ func (w *World) awaitsHolder(a *simNode, d *dataset) bool {
 	case !appdata.Lacks(d.judge(a), said), w.catchesUp(d):
 		return false
 	case d.holder.pid == 0:
-		return w.waitsForEver(a, d)
+		return w.waitsForEver(a, d) || w.isMixed(a, d)
 	case w.instanceOn(d.holder, w.groupOf(d.app)[0].app) != nil: // an owner is never given up, even if its job has no data
 		return true
 	}
-	return said.State != appdata.Unfit || said.Holder != d.holder.name || w.waitsForEver(a, d)
+	hasLostData := said.State == appdata.Unfit && said.Holder == d.holder.name
+	return !hasLostData && !w.supersedes(a, d) || w.waitsForEver(a, d) || w.isMixed(a, d)
 }
 
 func (w *World) hasHolderLostData(s *policy.Spec) bool {

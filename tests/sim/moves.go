@@ -17,9 +17,12 @@ import (
 //	C3  only an operator starts an app on a blurred copy of a running database, unless it has "database_copies: use"
 //	C4  at rest, a drain, a takeover and a shutdown move the app with one start
 //	C5  at rest, a failed copy leaves the app where it is: without a restart, or with few if only the last copy fails
-//	C6  at rest, the newest copy replaces a lost holder. For a database that is the newest instant, even beside a newer blurred copy
+//	C6  at rest, the newest copy replaces a lost holder. For a database that is the newest instant, even beside a newer blurred copy.
+//	    A group fails over although the copies of one member have failed for a while
 //	C7  at rest, the best standby soon has a copy that is as new as any other, so it normally replaces a lost holder
 //	C8  only a move replaces the instant of a database by a blurred copy
+//	C9  only an operator starts a group on instants or final copies from different moments
+//	C10 a start on a snapshot reports the loss if a standby has more
 
 // ownersKnown is how many moves a copy may miss before it counts as unique.
 const ownersKnown = 7
@@ -62,7 +65,7 @@ func (w *World) noteOwner(a *simNode, d *dataset) {
 	last := d.record.Dirs[dirName]
 	isOwn := d.holder == a && dir.stamp.SameOwner(last.Stamp)
 	isFinal := last.Final != 0 && dir.stamp.Final == last.Final
-	if d.record.Accepted != "" || dir.content != d.latest || !isOwn && !isFinal {
+	if d.record.Accepted != "" || d.restored || dir.content != d.latest || !isOwn && !isFinal {
 		d.owners++
 		d.unplanned = d.owners
 	} else if !isOwn {
@@ -224,6 +227,10 @@ func (w *World) loseHolder(m move) {
 	w.runUntil(w.now + copyEveryMax + 2*lookMax)
 	if i := slices.IndexFunc(m.standbys, func(a *simNode) bool { return a != newest }); i >= 0 && d.needsInstant() {
 		w.getAheadBlurred(m.standbys[i], newest, d)
+	}
+	if group := w.copiedTogether(d); len(group) > 1 && w.data.happens(0.5) {
+		newest.copyFault, newest.failingApp = oneMemberFails, pick(w.data, group...).app
+		w.runUntil(w.now + copyEveryMax + 2*lookMax)
 	}
 	wantOneStart := w.loseMachine(m.from, d.app)
 	for end := w.now + w.boundOfAll(); d.holder == m.from && w.now < end; {

@@ -36,10 +36,11 @@ type simNode struct {
 
 	knowledge // only with Knobs.Copies
 
-	looks     map[policy.App]stateLook // these two only with Knobs.Stranded
-	claimed   map[policy.App]policy.Epoch
-	downUntil Time // see keepDown
-	copyFault copyFault
+	looks      map[policy.App]stateLook // these two only with Knobs.Stranded
+	claimed    map[policy.App]policy.Epoch
+	downUntil  Time // see keepDown
+	copyFault  copyFault
+	failingApp policy.App // see oneMemberFails
 
 	tickAt  Time // time of the next tick; 0 if none is scheduled
 	tickGen uint64

@@ -4,6 +4,10 @@ const (
 	fileCopies  = inMachine + "copies.go"
 	fileInstant = "policy/appdata/instant.go"
 	fileDescent = "policy/appdata/descent.go"
+	fileGroup   = "policy/appdata/group.go"
+	fileBehind  = "policy/appdata/behind.go"
+
+	testSnapshot = "TestAHolderFromASnapshotYieldsToALaterCopy"
 )
 
 // keptTooth is a bug in the rules for the key "copy_every", which the main simulation must notice.
@@ -28,6 +32,12 @@ var keptTeeth = []tooth{
 	keptTooth("the release waits for no copy", "C4|I5|I6", edit{inMachine + "owner.go", " || a.awaitsLastCopy()", ""}),
 	keptTooth("the stop waits for no copy", "C5", edit{fileCopies, "return k.head.move.HoldsStop() &&", "return false &&"}),
 	keptTooth("the best standby trails a worse one", "C7", edit{"policy/appdata/standby.go", "source.Trails = ", "source.Trails = false && "}),
+	keptTooth("group: it fails over to two moments", "C9", edit{inMachine + "holder.go", "p.Mixed = m.isMixedOn(h.app, n)", ""}),
+	keptTooth("group: a failing member holds no other back", "C6", edit{fileGroup, "return own.State == Fit && other.State == Fit", "return false"}),
+	keptTooth("snapshot: a copy leaves no stamp on the holder", "C1", edit{fileBehind, "return bringsChanges &&", "return false &&"}),
+	moveTooth("snapshot: the holder does not yield", testSnapshot, edit{"policy/appdata/report.go", "p.Supersedes(r) {", "false {"}),
+	moveTooth("snapshot: the standby waits for the holder", testSnapshot, edit{inMachine + "holder.go", "phase == PhaseUp && m.supersedesHolder(h, n):", "false:"}),
+	moveTooth("snapshot: any later stamp counts", "TestAHolderKeepsItsAppAfterAPowerFailure", edit{fileBehind, "!holder.Behind || ", ""}),
 	moveTooth("consent: a resume does not ask", "TestAResumeAsksBeforeItLosesData", edit{inMachine + "order.go", "return m.refuseResume(c)", "return nil"}),
 	moveTooth("consent: an undrain does not ask", "TestAnUndrainAsksBeforeItLosesData", edit{inMachine + "order.go", ", m.refuseUndrain(c))", ")"}),
 	moveTooth("consent: a silent owner counts as running", "TestAResumeAsksWhileTheLeaseOfASilentHolderLives", edit{inMachine + "consent.go", `m.liveOwner(a) == ""`, "!m.live(a.rec.Owner)"}),

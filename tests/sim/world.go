@@ -139,7 +139,7 @@ type Stats struct {
 	NoCommand, Relisted, Unmarked, Outlasted, Twins, Iced, Thawed int
 	Rehearsals, Trials, Returns                                   int
 	DataWrites, LostWrites, CompleteMoves, WrongData, Undone      int
-	KeptInstants, BlurredAhead                                    int
+	KeptInstants, BlurredAhead, Restored                          int
 	Fetched, SetAside, PlannedMoves, FailedMoves                  int
 	IdleStarts, Disturbed                                         int
 
@@ -172,7 +172,7 @@ func (s *Stats) all() []*int {
 		&s.NoCommand, &s.Relisted, &s.Unmarked, &s.Outlasted, &s.Twins, &s.Iced, &s.Thawed,
 		&s.Rehearsals, &s.Trials, &s.Returns,
 		&s.DataWrites, &s.LostWrites, &s.CompleteMoves, &s.WrongData, &s.Undone,
-		&s.KeptInstants, &s.BlurredAhead, &s.Fetched, &s.SetAside, &s.PlannedMoves, &s.FailedMoves,
+		&s.KeptInstants, &s.BlurredAhead, &s.Restored, &s.Fetched, &s.SetAside, &s.PlannedMoves, &s.FailedMoves,
 		&s.IdleStarts, &s.Disturbed,
 	}
 }

@@ -2,7 +2,7 @@ package appdata
 
 import "github.com/regent/regent/policy/node"
 
-// What if the holder comes back with older data, as from a snapshot? Only the record can tell that from an ordinary crash. So the
+// What if the holder comes back with older data, as from a snapshot? The record must tell that from an ordinary crash. So the
 // holder stamps its directories and the record before a standby commits new files. Data that lacks those files is then behind the record.
 //
 // Such a holder leaves the app to a standby with later data. If none is up, it starts as a new owner: see branches.

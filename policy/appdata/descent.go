@@ -61,6 +61,9 @@ func BasesAfter(r Record, found []Found, entries []Entry) (bases []Stamp) {
 // isIn reports whether the data with the stamp "later" has got all writes of a directory.
 func (r Record) isIn(self node.Name, f Found, later Stamp) bool {
 	s := f.Stamp
+	if _, isCutOff := r.cutBefore(s); isCutOff {
+		return false
+	}
 	if s.SameOwner(later) {
 		return true
 	}

@@ -111,6 +111,10 @@ func Replace(r Record, self node.Name, found []Found, offered []Entry) ([]Replac
 			return nil, fmt.Errorf("can't read %s: %s", f.Name, f.Unreadable)
 		case !known || !e.Valid() || e.Node == self || r.Accepted != "" || !e.SameOwner(r.latest(f)):
 			return nil, fmt.Errorf("%s is not known to have the latest data", e.Node)
+		case r.mayLackCut(e.Stamp, f):
+			return nil, fmt.Errorf("the latest start on %s is not in the record yet", e.Node)
+		case r.hasGoneBack(e.Stamp, f.Stamp):
+			return nil, fmt.Errorf("%s is older on %s than in this copy, as after a snapshot. To use the copy, run: regent accept %s --on %s", f.Name, e.Node, r.App, self)
 		}
 		next := Replacement{Dir: i, Unique: !r.isIn(self, f, e.Stamp), OwnStamp: f.Stamp.Node == self}
 		next.Needless = e.Empty && onDisk[i].IsBlank() && !f.Missing

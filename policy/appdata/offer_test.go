@@ -192,3 +192,37 @@ func TestWhatOvertakesACopy(t *testing.T) {
 		}
 	}
 }
+
+// The record is as old as the stamp that the holder finds, so its start notices nothing.
+func TestAStandbyNoticesASnapshotThatHasSetTheStoreBack(t *testing.T) {
+	found := ofN1(10, 0, 0)
+	entries, err := Begin(recordWith(found), Start{Node: "n1@h", NewID: func() string { return "new" }}, keptDir(found))
+	if err != nil {
+		t.Fatal(err)
+	}
+	record := recordWith(entries[0].Stamp)
+	record.Cuts = CutsAfter(recordWith(found), keptDir(found), entries)
+	for name, c := range map[string]struct {
+		held   policy.Duration
+		isLost bool
+	}{
+		"a copy with later changes":  {40 * second, true},
+		"an ordinary crash":          {10 * second, false},
+		"a copy from an old version": {0, false},
+	} {
+		copied := ofN1(39, 0, 0)
+		copied.Held = c.held
+		replaced, err := Replace(record, "n2@h", keptDir(copied), entries)
+		early := WithHeld([]Entry{{Stamp: found}}, keptDir(found))
+		if _, err := Replace(recordWith(found), "n2@h", keptDir(copied), early); (err != nil) != c.isLost {
+			t.Errorf("%s: before the holder's start, a copy gets %v", name, err)
+		}
+		if _, err := Replace(recordWith(found), "n2@h", keptDir(copied), entries); err == nil && c.isLost {
+			t.Errorf("%s: the standby copies before it has seen the cut", name)
+		}
+		losses := UntoldLosses(record, keptDir(copied))
+		if err != nil || replaced[0].Unique != c.isLost || (len(losses) == 1) != c.isLost {
+			t.Errorf("%s: got %+v, %+v and %v", name, replaced, losses, err)
+		}
+	}
+}

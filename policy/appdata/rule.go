@@ -181,6 +181,7 @@ func Begin(r Record, s Start, found []Found) (entries []Entry, _ error) {
 		next.Time, next.Bare, next.Final, next.Took = s.Now, f.Empty, 0, 0
 		next.Instant = false
 		next.GroupEnd = 0
+		next.Held = 0
 		next.Start, next.Age = number, max(next.Age, last.Age+policy.Duration(time.Millisecond))
 		entries = append(entries, Entry{Stamp: next, Mount: f.Mount, Empty: empty})
 	}

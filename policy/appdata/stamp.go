@@ -43,6 +43,7 @@ type Stamp struct {
 
 	Took    policy.Duration `json:"took,omitempty"`    // only in a copy that regent has made: it may have writes from this long after Age
 	Instant bool            `json:"instant,omitempty"` // the same: all its files are from one moment
+	Held    policy.Duration `json:"held,omitempty"`    // the same: the Age of the stamp on the holder's disk at the end of the copy
 
 	GroupEnd policy.Time `json:"group_end,omitempty"` // only in such a copy with Final: when the last member of the app's group has ended
 }
@@ -82,6 +83,7 @@ type Record struct {
 	Undone    []Undone     `json:"undone,omitempty"`
 	Forgotten policy.Epoch `json:"forgotten,omitempty"` // the last owner that Undone has dropped
 	Bases     []Stamp      `json:"bases,omitempty"`     // the stamps on which the last owners have begun, oldest first
+	Cuts      []Stamp      `json:"cuts,omitempty"`      // the last stamps of the starts that have left no final one, and after which their owner has gone on
 }
 
 // Entry is the last stamp of one directory.

@@ -173,7 +173,7 @@ func (w *World) newTransfer(a *simNode, d *dataset, from *simNode, source appdat
 	t := &transfer{data: d, from: from, stamper: from.stampers[d.app], source: source, content: dir.content, seen: dir.seen, torn: d.isWritten()}
 	t.offered, t.refusal = w.offer(a, d, t)
 	if t.refusal == nil {
-		t.offered = w.withGroupEnd(from, d, t.offered)
+		t.offered = appdata.WithHeld(w.withGroupEnd(from, d, t.offered), d.found(from))
 		_, t.refusal = appdata.Replace(a.stampers[d.app].watched, a.name, d.see(a), t.offered)
 	}
 	return t
@@ -276,7 +276,7 @@ func (w *World) fetch(a *simNode, t *transfer) (*staged, error) {
 	if err != nil {
 		return nil, err
 	}
-	replaced, err := appdata.Replace(a.stampers[d.app].watched, a.name, d.see(a), confirmed)
+	replaced, err := appdata.Replace(a.stampers[d.app].watched, a.name, d.see(a), appdata.WithHeld(confirmed, d.found(t.from)))
 	if err != nil || replaced[0].Needless {
 		return nil, err
 	}
@@ -303,6 +303,7 @@ func (w *World) fetch(a *simNode, t *transfer) (*staged, error) {
 	if appdata.NeedsStampForCopy(confirmed, fetched.content != d.dirs[a.index].content) {
 		w.stampForCopy(t.from, d)
 	}
+	confirmed = appdata.WithHeld(confirmed, d.found(t.from))
 	fetched.stamp = appdata.Dated(confirmed[0].Stamp, t.instant.at, !fetched.blurred)
 	return &staged{fetched, d, replaced[0].Unique}, nil
 }

@@ -75,6 +75,7 @@ type truth struct {
 	holder   *simNode
 	latest   content
 	restored bool // the holder has come back from a snapshot since
+	setBack  bool // and so has the record
 }
 
 // knowledge belongs to one node process.
@@ -225,6 +226,7 @@ func (w *World) takeData(r *run) bool {
 	d.starts++
 	if w.reachesStore(a) {
 		d.record.Bases = appdata.BasesAfter(d.record, d.found(a), entries)
+		d.record.Cuts = appdata.CutsAfter(d.record, d.found(a), entries)
 	}
 	if !restart {
 		st.before = nil

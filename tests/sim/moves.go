@@ -22,7 +22,7 @@ import (
 //	C7  at rest, the best standby soon has a copy that is as new as any other, so it normally replaces a lost holder
 //	C8  only a move replaces the instant of a database by a blurred copy
 //	C9  only an operator starts a group on instants or final copies from different moments
-//	C10 a start on a snapshot reports the loss if a standby has more
+//	C10 a start on a snapshot reports the loss if a standby has more, unless the record has gone back too
 
 // ownersKnown is how many moves a copy may miss before it counts as unique.
 const ownersKnown = 7

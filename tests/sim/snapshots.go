@@ -21,17 +21,17 @@ func (w *World) stampForCopy(holder *simNode, d *dataset) {
 	}
 }
 
-// takeSnapshot lets the power fail a while later. The holder then comes back with the snapshot.
+// takeSnapshot lets the power fail a while later. The holder then comes back with the snapshot, and at times so does the record.
 func (w *World) takeSnapshot(d *dataset) {
 	a, group, number := d.holder, w.groupOf(d.app), w.round.number
 	if a == nil || slices.ContainsFunc(group, func(member *dataset) bool { return !member.isKept() || member.shared }) {
 		return
 	}
 	var snapshot []directory
-	var unrecorded []int
+	var before []dataset
 	for _, member := range group {
 		snapshot = append(snapshot, *member.dirs[a.index])
-		unrecorded = append(unrecorded, member.unrecorded)
+		before = append(before, *member)
 	}
 	w.after(w.data.scale(time.Second, 2*time.Minute), func() {
 		if w.round.number != number {
@@ -46,11 +46,17 @@ func (w *World) takeSnapshot(d *dataset) {
 		for i, member := range group {
 			isSameOwner := member.holder == a && snapshot[i].stamp.SameOwner(member.record.Dirs[dirName].Stamp)
 			// regent promises nothing about a copy that the holder could not record.
-			if !isSameOwner || member.record.Accepted != "" || member.unrecorded != unrecorded[i] {
+			if !isSameOwner || member.record.Accepted != "" || member.unrecorded != before[i].unrecorded {
 				return
 			}
 		}
+		takesStore := w.data.happens(0.5)
 		for i, member := range group {
+			// regent promises nothing if the store forgets a whole start.
+			isSameStart := member.starts == before[i].starts && before[i].record.Dirs[dirName].Stamp == snapshot[i].stamp
+			if takesStore && isSameStart && !member.restored {
+				member.record, member.setBack = before[i].record, true
+			}
 			*member.dirs[a.index] = snapshot[i]
 			member.restored = true
 			w.traceData(a, member, "restored")
@@ -65,7 +71,7 @@ func (w *World) checkRestored(a *simNode, d *dataset, start appdata.Start) {
 		own := d.dirs[a.index].content
 		return other.content != own && w.includes(other.content, own) && w.includes(d.latest, other.content)
 	}
-	if d.restored && slices.ContainsFunc(d.dirs, hasMore) && len(appdata.Losses(d.record, start, d.found(a))) == 0 {
+	if d.restored && !d.setBack && slices.ContainsFunc(d.dirs, hasMore) && len(appdata.Losses(d.record, start, d.found(a))) == 0 {
 		w.check.Fail("C10", "%s starts %s without writes that a standby has, and reports no loss", a.name, d.app)
 	}
 }

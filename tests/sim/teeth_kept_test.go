@@ -35,6 +35,8 @@ var keptTeeth = []tooth{
 	keptTooth("group: it fails over to two moments", "C9", edit{inMachine + "holder.go", "p.Mixed = m.isMixedOn(h.app, n)", ""}),
 	keptTooth("group: a failing member holds no other back", "C6", edit{fileGroup, "return own.State == Fit && other.State == Fit", "return false"}),
 	keptTooth("snapshot: a copy leaves no stamp on the holder", "C1", edit{fileBehind, "return bringsChanges &&", "return false &&"}),
+	keptTooth("snapshot: a standby trusts a store that went back", "C1", edit{fileDescent, "; isCutOff {", "; isCutOff && false {"}),
+	keptTooth("snapshot: a standby copies before the holder's start", "C1", edit{"policy/appdata/offer.go", "case r.hasGoneBack(e.Stamp, f.Stamp):", "case false:"}),
 	moveTooth("snapshot: the holder does not yield", testSnapshot, edit{"policy/appdata/report.go", "p.Supersedes(r) {", "false {"}),
 	moveTooth("snapshot: the standby waits for the holder", testSnapshot, edit{inMachine + "holder.go", "phase == PhaseUp && m.supersedesHolder(h, n):", "false:"}),
 	moveTooth("snapshot: any later stamp counts", "TestAHolderKeepsItsAppAfterAPowerFailure", edit{fileBehind, "!holder.Behind || ", ""}),

@@ -131,6 +131,7 @@ type fetching struct {
 	verdict          dircopy.Verdict
 	had              appdata.CopyReport // the standby's copy, if it has wished an instant
 	blur             string             // why it is no instant
+	untold           appdata.GroupLoss  // what the commit sets aside, because the holder has lost it
 	keeps            bool               // the standby prefers its last instant to a blurred copy
 }
 
@@ -260,6 +261,11 @@ func (a *attempt) fetch(ctx context.Context, tried policy.Time, isLastTry bool) 
 	if !slices.Equal(targets, still) {
 		return got, errors.New("the directories have changed during the copy")
 	}
+	own, _, err := a.see(ctx)
+	if err != nil {
+		return got, err
+	}
+	got.untold = appdata.UntoldLosses(own.Record, own.Found)
 	got.Fetched, got.wanted, got.end, got.blur = fetched, wanted, end, fetched.Blur
 	switch {
 	case !begin.Instants:
@@ -385,6 +391,9 @@ func (a *attempt) commit(ctx context.Context, got fetching) error {
 	})
 	if err != nil {
 		return err
+	}
+	if len(got.untold) > 0 {
+		a.node.Stamps.Lost(a.app, 0, got.untold) // no start belongs to this loss
 	}
 	if !isAtRisk {
 		_ = a.keeper.NoteDatabase(dircopy.Database{}) // an old note is only too careful

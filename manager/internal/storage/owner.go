@@ -48,6 +48,7 @@ type owner struct {
 	kept      bool                // the claim has a start that must not be undone
 	checked   bool                // no start has followed checkUnchanged
 	bases     []appdata.Stamp     // as the first attempt of a start has found them: a later one finds its stamps in their place
+	cuts      []appdata.Stamp     // the same
 }
 
 // held is a directory on which the app has started.
@@ -83,7 +84,7 @@ func (o *owner) inTurn(ctx context.Context, work func(context.Context) error) er
 }
 
 func (o *owner) begin(ctx context.Context, epoch policy.Epoch, dirs []Dir) error {
-	o.bases = nil
+	o.bases, o.cuts = nil, nil
 	for began := time.Now(); ; {
 		err := o.tryToBegin(ctx, epoch, dirs)
 		if !errors.Is(err, errStore) || time.Since(began) > answerMax/2 || !async.Sleep(ctx, retryPause) {
@@ -134,7 +135,10 @@ func (o *owner) tryToBegin(ctx context.Context, epoch policy.Epoch, dirs []Dir) 
 	if o.bases == nil || stored.Accepted != "" {
 		o.bases = appdata.BasesAfter(stored.Record, found, entries)
 	}
-	stored.Bases = o.bases
+	if o.cuts == nil {
+		o.cuts = appdata.CutsAfter(stored.Record, found, entries)
+	}
+	stored.Bases, stored.Cuts = o.bases, o.cuts
 	stored.Record, found = appdata.AsSeen(stored.Record, found)
 	o.checked = false
 	if !restart {

@@ -98,6 +98,11 @@ func (c *Copier) serve(ctx context.Context, conn net.Conn) error {
 	if appdata.NeedsStampForCopy(end.Stamps, !again.Same) {
 		c.node.Stamps.StampNow(ctx, c.app)
 	}
+	own, err := c.node.Stamps.See(ctx, c.app, data.Dirs)
+	if err != nil {
+		return refuse(conn, err)
+	}
+	end.Stamps = appdata.WithHeld(end.Stamps, own.Found)
 	if again.Blurred {
 		end.Rewritten = c.findRewritten(ctx, data, places)
 	}
@@ -134,6 +139,7 @@ func (c *Copier) offer(ctx context.Context, data Data) (o offer, _ []Place, _ er
 		const wayOut = "Put its data back. To use what is there, such as a restored backup, stop the app, and run: regent accept"
 		err = fmt.Errorf("%w. %s %s --on %s", err, wayOut, c.app, moment.Node)
 	}
+	o.Stamps = appdata.WithHeld(o.Stamps, own.Found)
 	return o, own.Places, err
 }
 

@@ -225,8 +225,11 @@ func TestTheHolderStampsBeforeAStandbyCommitsChanges(t *testing.T) {
 			t.Error("a copy into an empty directory brings no changes")
 		}
 		must(t, send(conn, request{App: "db", Same: saysSame}))
-		_, err = receiveOffer(conn, "a@h")
+		end, err := receiveOffer(conn, "a@h")
 		must(t, err)
+		if isLater := end.Stamps[0].Held > before.Found[0].Stamp.Age; isLater == saysSame {
+			t.Errorf("the holder had %+v, and the copy gets %+v", before.Found[0].Stamp, end.Stamps[0])
+		}
 		must(t, keeper.Tidy(t.Context()))
 		after, err := a.See(t.Context(), "db", a.dirs)
 		must(t, err)

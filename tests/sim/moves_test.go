@@ -23,7 +23,7 @@ func withKeptCopies(seed uint64) *Knobs {
 func TestPlannedMovesTakeTheDataAlong(t *testing.T) {
 	scope.Slow(t)
 	const hours = 0.5
-	seeds := uint64(5)
+	seeds := uint64(7)
 	if raceDetector {
 		seeds = 1
 	}

@@ -56,7 +56,7 @@ func saysNoData(v tree.Value) bool { return v.IsText() && v.Text == noData }
 func data(a *App) field {
 	list := storages(&a.Data)
 	return field{
-		allowed: list.allowed + ", or `none`",
+		allowed: "`none`, " + list.allowed,
 		read: func(d *decoder, v tree.Value, what string) {
 			a.HasNoData = saysNoData(v)
 			if a.HasNoData {

@@ -15,7 +15,7 @@ func (st *Stamper) openAsRecorded(ctx context.Context, r appdata.Record, d Dir) 
 	if name == "" {
 		return o
 	}
-	inner := Dir{Name: name, Locate: func(context.Context) (string, error) { return name, nil }}.open(ctx, r.App)
+	inner := Dir{Name: name, Kept: d.Kept, Locate: func(context.Context) (string, error) { return name, nil }}.open(ctx, r.App)
 	inner.close()
 	o.Stamp = inner.Stamp
 	o.Original = inner.Original

@@ -30,6 +30,7 @@ func (p *planner) refuseAsNodesDo() {
 			}
 		}
 	}
+	p.refuseUnanswered()
 }
 
 // refuseUnanswered asks where the data of a new unit is, unless a node's refusal has named some places already.

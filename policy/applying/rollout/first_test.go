@@ -55,3 +55,20 @@ func TestTheNodesThatRefuseForOneCauseShareALine(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+func TestAllQuestionsOnDataComeInOneRound(t *testing.T) {
+	s := newScene()
+	nodes := s.nodes(t)
+	nodes[0].Refuse("web", "it has files. Name them\n/srv/a (1 kB: x)")
+	for i := range nodes {
+		nodes[i].Ask("web", "does not say. Say it")
+		nodes[i].Ask("dns", "does not say. Say it")
+	}
+	want := []Refusal{
+		{Cause: "web on a@h: it has files", Hint: "Name them", List: "web has files on a@h that its keys don't name:\n/srv/a (1 kB: x)"},
+		{Cause: "dns does not say", Hint: "Say it"},
+	}
+	if _, got := Decide(&s.doc, nodes); fmt.Sprint(got) != fmt.Sprint(want) {
+		t.Errorf("got %q", got)
+	}
+}

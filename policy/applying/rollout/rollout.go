@@ -102,7 +102,7 @@ type planner struct {
 // Decide returns the plan, or why there is none. It needs at least one node.
 func Decide(doc *status.Document, nodes []Node) (Plan, []Refusal) {
 	p := planner{doc: doc, nodes: nodes, obstacles: map[policy.App]string{}}
-	for _, step := range []func(){p.compareSpecs, p.compareSettings, p.refuseAsNodesDo, p.refuseUnanswered, p.refuseLosses, p.planStops, p.planReloads, p.planStarts, p.planFirstData, p.planMoves, p.findTies, p.noteNodes, p.noteBehind} {
+	for _, step := range []func(){p.compareSpecs, p.compareSettings, p.refuseAsNodesDo, p.refuseLosses, p.planStops, p.planReloads, p.planStarts, p.planFirstData, p.planMoves, p.findTies, p.noteNodes, p.noteBehind} {
 		if step(); len(p.refusals) > 0 {
 			return Plan{Contests: p.Contests}, p.refusals
 		}

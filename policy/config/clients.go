@@ -10,9 +10,9 @@ import (
 
 // Client describes a process that hands work to a daemon.
 type Client struct {
-	Program   Escape
-	HasGuests bool // the work would be a container or a service of systemd-run, usually on this machine
-	Launches  bool // the call begins such a guest, and is no mere visit to one
+	Program Escape
+
+	Launches bool // the call begins such a guest, and is no mere visit to one
 }
 
 // IsSSH reports whether the call may only be the transport of a program such as rsync or git.
@@ -30,7 +30,7 @@ func ClientOf(args []string, name string) (_ Client, ok bool) {
 		return Client{}, false
 	}
 	hasGuests := c.managesContainers() || program == "systemd-run" || program == "run0"
-	return Client{Program: program, HasGuests: hasGuests, Launches: hasGuests && !c.endsByItself()}, true
+	return Client{Program: program, Launches: hasGuests && !c.endsByItself()}, true
 }
 
 // programOf skips the interpreter of a script such as podman-compose. The kernel names the process after the script, in at most 15 bytes.

@@ -6,14 +6,14 @@ import (
 )
 
 func TestWhichProcessIsAClientOfADaemon(t *testing.T) {
-	launch := func(e Escape) Client { return Client{Program: e, HasGuests: true, Launches: true} }
+	launch := func(e Escape) Client { return Client{Program: e, Launches: true} }
 	for line, want := range map[string]Client{ // the kernel's name, and the arguments
 		"docker /usr/bin/docker -H unix:///run/d.sock run --rm x":       launch("docker"),
 		"docker-compose /usr/lib/docker/docker-compose compose up":      launch("docker-compose"),
 		"podman-compose /usr/bin/python3 -s /usr/bin/podman-compose up": launch("podman-compose"),
 		"podman podman run x":                              launch("podman"),
 		"systemd-run systemd-run --wait work":              launch("systemd-run"),
-		"docker docker exec db worker":                     {Program: "docker", HasGuests: true},
+		"docker docker exec db worker":                     {Program: "docker"},
 		"ssh ssh host ./bot":                               {Program: "ssh"},
 		"systemctl systemctl start --wait worker":          {Program: "systemctl"},
 		"dockerd dockerd":                                  {Program: "dockerd"},

@@ -45,7 +45,8 @@ func FindEscapeInScript(text string) Escape {
 		if c.endsByItself() { // it may only report or poll. But the command of ssh can detach too
 			isLast = !slices.ContainsFunc(calls, isWork) && !loopEnd.MatchString(text)
 		}
-		if isLast {
+		isExecuted := i > 0 && calls[i-1].word == "exec" && slices.Contains(calls[i-1].args, c.word)
+		if isLast || isExecuted {
 			return c.escape()
 		}
 	}

@@ -15,6 +15,7 @@ func TestAScriptThatHandsItsWorkToADaemon(t *testing.T) {
 		"systemctl start nginx\njournalctl -fu nginx":                    "systemctl",
 		"systemctl start nginx\nexec sleep infinity":                     "systemctl",
 		"systemctl start $(cat name) 2>&1 | tee -a log":                  "systemctl",
+		"if true; then exec systemctl start x; fi\n./other":              "systemctl",
 		"systemctl start x &> log":                                       "systemctl",
 		"main() {\n\tsystemctl start x\n}\nmain \"$@\"":                  "systemctl",
 		"case $1 in\nstart) virsh start x;;\nstop) virsh stop x;;\nesac": "virsh",

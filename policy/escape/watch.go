@@ -66,7 +66,7 @@ func (c *call) update(now Client, s Sight) {
 	living := s.living(c.guests)
 	c.hasLostGuest = len(living) < len(c.guests)
 	c.Client, c.guests = now, living
-	if isKnown || !c.HasGuests {
+	if isKnown || !c.Launches { // "docker exec" makes no container, so each new one is that of others
 		return
 	}
 	c.guests = slices.DeleteFunc(slices.Clone(s.Guests), func(g policy.Process) bool { return g.StartTime < c.StartTime })
@@ -90,7 +90,8 @@ type Watch struct {
 	heldAt  time.Duration    // of the last look with a client that lasts
 	hasHeld bool
 
-	onlyOrphans bool // the hold is that of an earlier instance, all of whose work is known
+	onlyOrphans    bool // the hold is that of an earlier instance, all of whose work is known
+	hasSeenOrphans bool // under this instance
 }
 
 // Inherit takes over what an earlier instance has left on this machine. Once the watch has a finding, it ignores the
@@ -111,9 +112,16 @@ func (w *Watch) hold(program config.Escape, at time.Duration) {
 // dropEndedOrphans may lift a hold at once, because an app in a crash loop never runs for quietMin.
 func (w *Watch) dropEndedOrphans(s Sight) {
 	w.orphans = s.living(w.orphans)
-	if w.onlyOrphans && len(w.orphans) == 0 {
+	if len(w.orphans) > 0 {
+		w.hasSeenOrphans = true
+		return
+	}
+	// After a boot, the daemon may have started the same work again, with other processes.
+	mayBeRestarted := !w.hasSeenOrphans && len(s.Guests) > 0
+	if w.onlyOrphans && !mayBeRestarted {
 		w.program = ""
 	}
+	w.onlyOrphans = false
 }
 
 // IsAlert reports whether the next Sight needs the guests.

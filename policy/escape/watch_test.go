@@ -177,3 +177,18 @@ func TestWorkElsewhereHoldsThroughACrashLoopUntilTheAppRunsWithoutIt(t *testing.
 	h.run(10)
 	h.want("")
 }
+
+func TestAContainerThatComesBackAtABootKeepsItsAppInACrashLoop(t *testing.T) {
+	h := &host{t: t}
+	h.calls("docker run --restart=always bot")
+	own := h.startsGuest()
+	h.run(10)
+	h.restart()
+	h.ends(own)
+	h.startsGuest()
+	for range 5 {
+		h.run(1)
+		h.restart()
+		h.want("docker")
+	}
+}

@@ -70,12 +70,16 @@ func (m *facts) followsRestart(b *app) bool {
 	if b.run == nil || b.run.idle || b.run.restart != "" {
 		return false
 	}
+	if !b.run.up { // its own start may have asked for the restart, and would do so again
+		return false
+	}
 	return !isStopped(b) && !slices.ContainsFunc(m.dependants(b), isStopped)
 }
 
-// awaitsRestartOf reports whether a restart of member b through systemd keeps the app from starting, or a job from running.
+// awaitsRestartOf reports whether a restart of member b through systemd keeps the app from starting.
+// A job's run goes on, because it may have asked for that restart itself, as certbot does.
 func (a *app) awaitsRestartOf(b *app) bool {
-	hasProgram := a.run != nil && !a.run.idle && !a.schedule().IsSet() // followsRestart has decided about it
+	hasProgram := a.run != nil && !a.run.idle // followsRestart has decided about it
 	return !hasProgram && b.run != nil && b.run.presence.isAway
 }
 
@@ -85,7 +89,7 @@ func (m *Machine) releaseRestart(a *app) {
 		return
 	}
 	isLeaving := func(b *app) bool { return b.run != nil && (b.run.restart != "" || b.run.stopping()) }
-	if !slices.ContainsFunc(m.dependants(a), isLeaving) && !m.awaitsJobStops(a) {
+	if !slices.ContainsFunc(m.dependants(a), isLeaving) {
 		a.run.presence.isHeld = false
 		m.do(AllowRestart{Run: a.run.id})
 	}

@@ -72,3 +72,13 @@ func TestTheOthersWaitIfARestartTurnsIntoAStop(t *testing.T) {
 	g.throughSystemd("db", policy.Presence{Restarts: 1})
 	g.wantSteps("+git@n1")
 }
+
+// The job may have asked for that restart, as certbot does.
+func TestARestartThroughSystemdLetsAJobsRunGoOn(t *testing.T) {
+	g, _, _ := bootJob(t)
+	g.throughSystemd("vip", policy.Presence{Outage: policy.Restarting})
+	g.wantSteps("")
+	g.wantAllowedRestarts(1)
+	g.throughSystemd("vip", policy.Presence{PID: 100, Restarts: 1})
+	g.wantSteps("")
+}

@@ -752,7 +752,7 @@ var packageTeeth = []tooth{
 		{inMachine + "able.go", "case m.stillBoots(a):", "case false:"},
 	}},
 	{name: "starts: systemd restarts a member before those that need it have stopped", pkg: "tests/machinetest", by: "TestARestartThroughSystemdReachesThoseThatNeedTheApp", edits: []edit{
-		{inMachine + "presence.go", "!slices.ContainsFunc(m.dependants(a), isLeaving) && ", "isLeaving != nil && "},
+		{inMachine + "presence.go", "!slices.ContainsFunc(m.dependants(a), isLeaving)", "isLeaving != nil"},
 	}},
 	{name: "starts: a failed first start shows as stopped", pkg: "tests/machinetest", by: "TestFailedFirstStartShowsAsFailedUntilAReset", edits: []edit{
 		{inMachine + "showdetails.go", "m.startUndoneOn(a, s.LastExit.Node)", "false"},

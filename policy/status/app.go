@@ -24,7 +24,7 @@ const (
 	AppFrozen      AppState = "frozen"       // the owner has lost its lease, and keeps the instance frozen until it reaches the store
 	AppStopping    AppState = "stopping"     // the instance was told to stop, and is not gone yet
 	AppFailingOver AppState = "failing_over" // the owner is silent, and the app waits for the lease or the failover timeout
-	AppFailed      AppState = "failed"       // the first start has failed, or the start has failed on every node
+	AppFailed      AppState = "failed"       // the start has failed on every node; with Erlang's rules, the first start has failed
 	AppBackoff     AppState = "backoff"      // the app has crashed, and starts again after a delay
 	AppBlocked     AppState = "blocked"      // the app can't run until somebody removes the cause, which the status names
 )

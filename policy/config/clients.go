@@ -12,7 +12,7 @@ import (
 type Client struct {
 	Program Escape
 
-	Launches bool // the call begins such a guest, and is no mere visit to one
+	Launches bool // the call begins a container or a service of systemd-run, and is no mere visit to one
 }
 
 // IsSSH reports whether the call may only be the transport of a program such as rsync or git.

@@ -210,7 +210,7 @@ func (r *Reloader) surveyStorage(files *config.Config) map[policy.App]trap.Findi
 func (r *Reloader) findingsOf(app workload.Definition) trap.Findings {
 	traces := r.tracesOf(app)
 	if r.watchedOf(app.Name) == nil && !app.IsNew && len(traces.Found) == 0 {
-		traces.Thorough = !r.isUnchanged(app) // the owner asks about what it has. A standby's files are those of its packages
+		traces.Thorough = !r.isUnchanged(app) // without a change, only the owner asks
 	}
 	found, _ := r.trapsOf(app, traces)
 	switch q := found.Question; {

@@ -129,7 +129,10 @@ func (d Definition) newStateSearch(t Traces, outline systemdunit.Outline) *state
 			s.ofAllApps = append(s.ofAllApps, filedBy(app)...)
 		}
 	}
-	s.ofAllApps = withTargets(s.ofAllApps)
+	s.ofAllApps = slices.DeleteFunc(s.ofAllApps, func(dir string) bool { return dir == "" })
+	if d.UserDirs != nil && t.Thorough {
+		s.ofAllApps = append(s.ofAllApps, d.UserDirs.targets(s.ofAllApps, s.isOnLocalDisk)...)
+	}
 	own := withTargets(dirsOf(config.App{Data: d.Data}))
 	other := slices.DeleteFunc(slices.Clone(s.ofAllApps), func(dir string) bool { return slices.Contains(own, dir) })
 	s.sight = trap.Sight{Since: t.Since, Users: s.users(), Own: own, Other: other}

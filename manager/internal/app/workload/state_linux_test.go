@@ -137,6 +137,21 @@ func TestTheSearchFindsAUsersFilesAtAnyDepth(t *testing.T) {
 	}
 }
 
+func TestTheLinksOfOtherAppsAreFollowedOnlyOnLocalDisks(t *testing.T) {
+	top := disk.WithoutLinks(t.TempDir())
+	writeFiles(t, top+"/real/rows")
+	for _, link := range []string{"/local", "/share"} {
+		if err := os.Symlink("real", top+link); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var u UserDirs
+	got := u.targets([]string{top + "/real", top + "/local", top + "/share/a"}, func(path string) bool { return !strings.Contains(path, "/share/") })
+	if !slices.Equal(got, []string{top + "/real"}) {
+		t.Errorf("got %v", got)
+	}
+}
+
 func TestTheDirectoriesOfAUserStayFew(t *testing.T) {
 	found := userDirs{}
 	for i := range 4000 {

@@ -40,6 +40,9 @@ type UserDirs struct {
 	search   <-chan struct{} // closed when the last whole search has ended
 	began    time.Time
 	freshFor time.Duration // after began
+
+	resolved   map[string]string // see targets
+	resolvedAt time.Time
 }
 
 // userDirs has directories, and files that lie loose in a shared directory.
@@ -64,6 +67,34 @@ func (u *UserDirs) of(ctx context.Context, users []int, isAsked bool, b bounds) 
 		dirs = slices.AppendSeq(dirs, maps.Keys(u.found[uid]))
 	}
 	return trap.Outermost(dirs), isWhole
+}
+
+// targets returns where those paths lead that have links. Each app asks for the paths of all others, so the answers are
+// kept for a minute. It does not touch a share, because the one of another app may hang.
+func (u *UserDirs) targets(paths []string, isLocal func(string) bool) (all []string) {
+	u.mu.Lock()
+	if time.Since(u.resolvedAt) > time.Minute {
+		u.resolved = map[string]string{}
+		u.resolvedAt = time.Now()
+	}
+	known := maps.Clone(u.resolved)
+	u.mu.Unlock()
+
+	for _, path := range paths {
+		if known[path] == "" {
+			known[path] = path
+			if isLocal(path) {
+				known[path] = disk.WithoutLinks(path)
+			}
+		}
+		if known[path] != path {
+			all = append(all, known[path])
+		}
+	}
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	maps.Copy(u.resolved, known)
+	return all
 }
 
 // begin starts a whole search if one is due.

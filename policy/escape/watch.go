@@ -89,6 +89,7 @@ type Watch struct {
 	program config.Escape    // "": nothing holds the app
 	heldAt  time.Duration    // of the last look with a client that lasts
 	hasHeld bool
+	known   policy.Escaped // what the record has, or is about to get
 
 	onlyOrphans    bool // the hold is that of an earlier instance, all of whose work is known
 	hasSeenOrphans bool // under this instance
@@ -99,6 +100,7 @@ type Watch struct {
 func (w *Watch) Inherit(earlier policy.Escaped, at time.Duration) {
 	if earlier.IsSet() && !w.hasHeld {
 		w.hold(config.Escape(earlier.Program), at)
+		w.known = policy.Escaped{Program: earlier.Program, Guests: earlier.Guests}
 		w.orphans = earlier.Guests
 		w.onlyOrphans = len(earlier.Guests) > 0
 	}
@@ -195,4 +197,12 @@ func (w *Watch) Finding() policy.Escaped {
 		}
 	}
 	return found
+}
+
+// News returns the finding once after each change. The end of an inherited hold is a change too.
+func (w *Watch) News() (_ policy.Escaped, isNew bool) {
+	found := w.Finding()
+	isNew = !found.Equal(w.known)
+	w.known = found
+	return found, isNew
 }

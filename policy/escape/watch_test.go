@@ -192,3 +192,20 @@ func TestAContainerThatComesBackAtABootKeepsItsAppInACrashLoop(t *testing.T) {
 		h.want("docker")
 	}
 }
+
+// The admin has stopped the app, has ended its container, and has mended its file.
+func TestTheEndOfAnInheritedHoldIsNews(t *testing.T) {
+	h := &host{t: t}
+	h.calls("docker run bot")
+	own := h.startsGuest()
+	h.run(10)
+	h.restart()
+	h.ends(own)
+	h.run(1)
+	if found, isNew := h.watch.News(); found.IsSet() || !isNew {
+		t.Errorf("the finding %v is new: %v", found, isNew)
+	}
+	if _, isNew := h.watch.News(); isNew {
+		t.Error("it is new twice")
+	}
+}

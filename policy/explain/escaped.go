@@ -20,18 +20,18 @@ func (f *finder) escapedWork(a *status.App) {
 	if !e.IsSet() || e.App != a.Name {
 		return
 	}
-	toEnd := "End that work"
+	toEnd := "Then end that work"
 	if len(e.Guests) > 0 {
 		var pids []string
 		for _, guest := range e.Guests {
 			pids = append(pids, strconv.Itoa(guest.PID))
 		}
-		toEnd = "Look for that work among these processes, and end it: " + strings.Join(pids, ", ") // some may belong to others
+		toEnd = "Then look for that work among these processes, and end it: " + strings.Join(pids, ", ") // some may belong to others
 	}
 	f.add(trouble.Trouble{
 		Kind: trouble.Escapes, App: a.Name, Node: e.Node,
 		Text:   fmt.Sprintf("%s stays on %s: it has used %s, whose work runs outside of regent and would run twice", a.Name, e.Node, e.Program),
-		Advice: fmt.Sprintf("%s. Then change the app: %s", toEnd, config.Escape(e.Program).Hint()),
+		Advice: fmt.Sprintf("Stop the app, and change it: %s. %s", config.Escape(e.Program).Hint(), toEnd), // or its restart would begin the work again
 	})
 }
 

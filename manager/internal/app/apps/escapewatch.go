@@ -10,7 +10,6 @@ import (
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager/internal/app/run"
 	"github.com/regent/regent/manager/internal/app/workload"
-	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/escape"
 	"github.com/regent/regent/policy/machine"
 )
@@ -30,7 +29,6 @@ type escapeWatch struct {
 	began    time.Time
 
 	watch escape.Watch
-	told  policy.Escaped
 }
 
 // WatchEscapes is workload.Host.WatchEscapes.
@@ -96,10 +94,9 @@ func (w *escapeWatch) sight() escape.Sight {
 
 // tell says nothing after the instance's release, when a look that has hung would speak for the next instance.
 func (w *escapeWatch) tell() {
-	found := w.watch.Finding()
-	if found.Equal(w.told) || async.Closed(w.instance.Done()) {
+	found, isNew := w.watch.News()
+	if !isNew || async.Closed(w.instance.Done()) {
 		return
 	}
-	w.told = found
 	w.r.Agent.Post(machine.EscapeFound{App: w.app.Name, Work: found})
 }

@@ -71,7 +71,9 @@ func (t Traces) WithProcesses(pids []int) Traces {
 	inherited, _ := os.Getwd()
 	for i, pid := range t.Processes {
 		// In a container, the number of a user means somebody else.
-		hasOwn := func(kind string) bool { return procinfo.Namespace(pid, kind) != procinfo.Namespace(procinfo.Self, kind) }
+		hasOwn := func(kind string) bool {
+			return procinfo.Namespace(pid, kind) != procinfo.Namespace(procinfo.Self, kind)
+		}
 		isContained := hasOwn("pid") && hasOwn("mnt")
 		if uid := procinfo.User(pid); uid >= 0 && !isContained && !slices.Contains(t.Users, uid) {
 			t.Users = append(t.Users, uid)

@@ -35,7 +35,7 @@ func samples(k key) []string {
 		"address": {"10.0.0.9/24"}, "floating_ip": {"10.0.0.9/24", "'fd00::9'"}, "mount": {"{device: /dev/y, path: /mnt/y, type: btrfs}"},
 		"window": {"02:00-05:00"}, "cron": {"'30 2 * * *'"}, "zone": {"UTC", "Asia/Tokyo"}, "unit": {"x.service"}, "copy_bandwidth": {"80Mbit/s"},
 		"start_phases": {"[]", "[{go: 1}]"}, "distributed": {"[{app: x, timeout: 1s, nodes: [n@a, [b, c]]}]"}, "defaults": {"{user: u}"},
-		"device": {"/dev/z"}, "HOST": {"10.0.0.1"}, "arbiter": {"n@d"}, "app": {"x"}, "server": {"tls://x:1"},
+		"device": {"/dev/z"}, "data": {"/var/lib/x", "vol", "none", "[none]"}, "HOST": {"10.0.0.1"}, "arbiter": {"n@d"}, "app": {"x"}, "server": {"tls://x:1"},
 	}
 	if values := named[k.name[strings.LastIndexByte(k.name, '.')+1:]]; values != nil {
 		return values

@@ -88,7 +88,7 @@ func TestAnAppThatWouldStartEmptyIsFound(t *testing.T) {
 			for _, command := range c.outline.Commands {
 				outline.Commands = append(outline.Commands, []string{command[0], inTop(command[1])})
 			}
-			found := Of(Definition{App: *app, Config: files}).trapsOf(outline, "db", Traces{Thorough: true})
+			found := Of(Definition{App: *app, Config: files, MountTable: onLocalDisk(t).MountTable}).trapsOf(outline, "db", Traces{Thorough: true})
 			got := strings.Join(append(found.Empty, found.Alarms...), "\n")
 			if len(found.Question.Places) > 0 {
 				got += found.Question.Cause()

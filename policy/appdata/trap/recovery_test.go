@@ -91,10 +91,10 @@ func TestWhatFollowsADatabaseIsProtected(t *testing.T) {
 		f := Judge(a)
 		says := func(got, want string) bool { return strings.Contains(got, want) && (got == "") == (want == "") }
 		if !says(f.Alarm(), c.alarm) || !says(strings.Join(f.Notes, "\n"), c.note) || len(f.Alarm()) > remarkMax {
-			t.Errorf("%+v: got %q", c, f)
+			t.Errorf("%+v: got %v", c, f)
 		}
 	}
 	if f := Judge(App{Host: "a", Settings: Lines(archive + replica)}); f.Alarm() != "" || len(f.Notes) > 0 {
-		t.Errorf("a shared disk loses no commits, but got %q", f)
+		t.Errorf("a shared disk loses no commits, but got %v", f)
 	}
 }

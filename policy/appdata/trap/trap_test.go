@@ -45,7 +45,7 @@ func TestATrapIsNamedUntilItIsCured(t *testing.T) {
 		f := Judge(App{Service: Find(c.unit), Settings: Lines(c.settings), Host: "a", Moves: inData, Copies: inData})
 		got := strings.Join(f.Notes, "\n")
 		if len(f.Empty) > 0 || len(f.Notes) > 1 || !strings.Contains(got, c.want) || c.want == "" && got != "" {
-			t.Errorf("%+v: got %q", c, f)
+			t.Errorf("%+v: got %v", c, f)
 		}
 	}
 }
@@ -69,7 +69,7 @@ func TestAQuadletMustRemoveItsOldContainer(t *testing.T) {
 		a.Commands, a.Before = [][]string{strings.Fields(c.command)}, [][]string{strings.Fields(c.before)}
 		f := Judge(a)
 		if len(f.Empty) > 0 || strings.Contains(strings.Join(f.Notes, "\n"), "ExecStartPre=") != c.isOpen {
-			t.Errorf("%+v: got %q", c, f)
+			t.Errorf("%+v: got %v", c, f)
 		}
 	}
 }
@@ -106,7 +106,7 @@ func TestOnlyTheNameOfANodeIsSureToBeOfItsHost(t *testing.T) {
 			got = note
 		}
 		if got != c.want {
-			t.Errorf("%+v: got %q", c, f)
+			t.Errorf("%+v: got %v", c, f)
 		}
 	}
 }
@@ -114,7 +114,7 @@ func TestOnlyTheNameOfANodeIsSureToBeOfItsHost(t *testing.T) {
 func TestRabbitMQGetsOneLine(t *testing.T) {
 	f := Judge(App{Service: Find("rabbitmq-server.service"), Host: "a", Dirs: []string{"/var/lib/rabbitmq/mnesia/rabbit@a"}})
 	if len(f.Empty) != 1 || len(f.Notes) > 0 || !strings.Contains(f.Remark().Sentence(), "NODENAME") {
-		t.Errorf("got %q", f)
+		t.Errorf("got %v", f)
 	}
 }
 

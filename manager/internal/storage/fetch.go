@@ -149,6 +149,9 @@ func (a *attempt) copy(ctx context.Context) (failure error) {
 	var tried policy.Time
 	for try := 1; ; try++ {
 		got, err := a.fetch(ctx, tried, try == triesMax)
+		if errors.Is(err, errAppStarted) && try < triesMax { // a failure would refuse a move that has begun meanwhile
+			continue
+		}
 		if err != nil {
 			return err
 		}
@@ -273,14 +276,16 @@ func (a *attempt) fetch(ctx context.Context, tried policy.Time, isLastTry bool) 
 	case r.Wish != nil || appdata.AreFinal(end.Stamps):
 	case r.Last:
 		got.blur = "the app has left no final stamp"
-	default: // the next attempt wishes an instant, and finds the files in the stage
-		return got, errors.New("the app has started during the copy")
+	default: // the next try wishes an instant, and finds the files in the stage
+		return got, errAppStarted
 	}
 	if end.Rewritten != "" {
 		a.presumeDatabase(&got)
 	}
 	return got, nil
 }
+
+var errAppStarted = errors.New("the app has started during the copy")
 
 // presumeDatabase treats a blurred copy with a file that is rewritten in place like that of a known database.
 func (a *attempt) presumeDatabase(got *fetching) {

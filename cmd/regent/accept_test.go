@@ -239,23 +239,27 @@ func TestAReloadKeepsTheAppIfItsNewDirectoryWouldBeRefused(t *testing.T) {
 		file := s.dir("n1@h") + ".yaml"
 		text, err := os.ReadFile(file)
 		s.check(err)
-		s.check(os.WriteFile(file, []byte(strings.Replace(string(text), s.dir("n1@h"), s.root, 1)), 0o600))
-		wider, err := manager.LoadConfig(file)
-		s.check(err)
-		reload := func(applies bool, words string) {
+		reload := func(dir string, applies bool, words string) {
 			s.t.Helper()
-			changes, err := s.Nodes["n1@h"].Unstable().Reload(s.Context(), wider)
+			s.check(os.WriteFile(file, []byte(strings.Replace(string(text), s.dir("n1@h"), dir, 1)), 0o600))
+			changed, err := manager.LoadConfig(file)
+			s.check(err)
+			changes, err := s.Nodes["n1@h"].Unstable().Reload(s.Context(), changed)
 			if err != nil || len(changes) != 1 || changes[0].Effect.Applies() != applies || !strings.Contains(changes[0].Advice, words) {
 				s.t.Fatalf("got %+v, %v", changes, err)
 			}
 			time.Sleep(10 * time.Second)
 			s.runs("web", "n1@h")
 		}
-		reload(false, "the file .regent-stamp-web there first")
+		other := s.root + "/parent/other"
+		s.check(os.MkdirAll(other, 0o755))
+		s.check(os.WriteFile(other+"/rows", []byte("rows"), 0o644))
+		reload(other, false, "the file .regent-stamp-web there first")
 		stamp, err := os.ReadFile(s.dir("n1@h") + "/.regent-stamp-web")
 		s.check(err)
-		s.check(os.WriteFile(s.root+"/.regent-stamp-web", stamp, 0o644))
-		reload(true, "")
+		s.check(os.WriteFile(other+"/.regent-stamp-web", stamp, 0o644))
+		reload(other, true, "")
+		reload(s.root+"/parent", true, "") // the stamp inside stands for it
 	})
 }
 

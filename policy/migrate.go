@@ -53,3 +53,12 @@ func HandoverOfFirstRelease(value []byte) (h Handover, rest []byte) {
 	rest, _ = EncodeJSON(members) // it was JSON before
 	return h, rest
 }
+
+// AsQuestions returns the places of a record of version 0.7.0, which has no Unfiled. That version has not told a proof
+// from a guess, so the owner must find the proof again.
+func (s Stranded) AsQuestions() (places Unfiled) {
+	for _, dir := range s.Dirs {
+		places = append(places, Place{Node: s.Node, Dir: dir})
+	}
+	return places
+}

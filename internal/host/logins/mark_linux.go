@@ -100,7 +100,8 @@ func (m Mark) Set() {
 	if err != nil {
 		return // the label still marks the app
 	}
-	policy.Policy, policy.Priority = unix.SCHED_NORMAL, 0
+	policy.Policy = unix.SCHED_NORMAL
+	policy.Priority = 0
 	if unix.SchedSetAttr(0, policy, 0) == nil {
 		m.trySet()
 	}

@@ -201,3 +201,21 @@ func TestMnesiaIsBoundToTheNodeInItsSchema(t *testing.T) {
 		}
 	}
 }
+
+func TestApplyRefusesAQuestionOnlyForAChangedApp(t *testing.T) {
+	for name, c := range map[string]struct {
+		places          []Place
+		isChanged       bool
+		refusals, notes int
+	}{
+		"no place":                  {nil, true, 0, 0},
+		"a question, and a change":  {[]Place{{Path: "/srv/shop"}}, true, 1, 0},
+		"a question, and no change": {[]Place{{Path: "/srv/shop"}}, false, 0, 1},
+		"a proof, and no change":    {[]Place{{Path: "/srv/shop", IsProven: true}}, false, 1, 0},
+	} {
+		f := Judge(App{Question: Question{Places: c.places}}).ForApply(c.isChanged)
+		if len(f.Empty) != c.refusals || len(f.Notes) != c.notes {
+			t.Errorf("%s: got the refusals %q, and the notes %q", name, f.Empty, f.Notes)
+		}
+	}
+}

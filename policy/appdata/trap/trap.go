@@ -57,6 +57,19 @@ func (f Findings) Remark() (t trouble.Trouble) {
 	return t
 }
 
+// ForApply makes the question a refusal or a note. A stray file must not hold up the change of another app, so
+// a mere question refuses only an app that is new or has changed.
+func (f Findings) ForApply(isChanged bool) Findings {
+	switch q := f.Question; {
+	case len(q.Places) == 0:
+	case q.IsProven(), isChanged:
+		f.Empty = append(slices.Clip(f.Empty), q.Text())
+	default:
+		f.Notes = append(slices.Clip(f.Notes), q.Note())
+	}
+	return f
+}
+
 // Alarm returns the first alarm, or "".
 func (f Findings) Alarm() string {
 	if len(f.Alarms) == 0 {

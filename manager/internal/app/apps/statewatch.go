@@ -80,10 +80,8 @@ func (r *Reloader) earlierTraces(app policy.App) workload.Traces {
 		return t
 	}
 	t.Since = known.Stranded.Since.UTC()
-	if len(t.Found) == 0 { // version 0.7.0 has written the record, and has not told a proof from a guess
-		for _, dir := range known.Stranded.Dirs {
-			t.Found = append(t.Found, policy.Place{Node: self, Dir: dir})
-		}
+	if len(t.Found) == 0 {
+		t.Found = known.Stranded.AsQuestions()
 	}
 	return t
 }

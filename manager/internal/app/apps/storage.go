@@ -213,13 +213,7 @@ func (r *Reloader) findingsOf(app workload.Definition) trap.Findings {
 		traces.Thorough = !r.isUnchanged(app) // without a change, only the owner asks
 	}
 	found, _ := r.trapsOf(app, traces)
-	switch q := found.Question; {
-	case len(q.Places) == 0:
-	case q.IsProven() || app.IsNew || !r.isUnchanged(app):
-		found.Empty = append(found.Empty, q.Text())
-	default: // a stray file must not hold up the change of another app
-		found.Notes = append(found.Notes, q.Note())
-	}
+	found = found.ForApply(app.IsNew || !r.isUnchanged(app))
 	if app.Compose == "" {
 		return found
 	}

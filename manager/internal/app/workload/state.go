@@ -356,11 +356,7 @@ func (s *stateSearch) openFiles() (all []trap.File) {
 	for _, pid := range s.traces.Processes {
 		for _, f := range procinfo.WrittenFiles(pid, &tables, seen) {
 			paths := f.PathsIn(s.mounts())
-			isCovered := slices.ContainsFunc(paths, func(file string) bool { return within(s.covered, file) })
-			if f.IsOutput || len(paths) == 0 || isCovered || trap.NeverCounts(paths[0]) || !s.stays(paths[0]) {
-				continue
-			}
-			if s.service.KnowsState() && trap.IsScratchFile(paths[0]) { // the table has the answer to that question
+			if f.IsOutput || !s.needsAnswer(paths) {
 				continue
 			}
 			if info, err := os.Lstat(paths[0]); err == nil && hasContent(info) {
@@ -369,6 +365,18 @@ func (s *stateSearch) openFiles() (all []trap.File) {
 		}
 	}
 	return all
+}
+
+// needsAnswer takes all the paths under which this machine shows one open file.
+func (s *stateSearch) needsAnswer(paths []string) bool {
+	isCovered := slices.ContainsFunc(paths, func(file string) bool { return within(s.covered, file) })
+	if len(paths) == 0 || isCovered {
+		return false
+	}
+	if s.service.KnowsState() && trap.IsScratchFile(paths[0]) { // the table has the answer to that question
+		return false
+	}
+	return !trap.NeverCounts(paths[0]) && s.stays(paths[0])
 }
 
 func hasContent(info fs.FileInfo) bool { return info.Mode().IsRegular() && info.Size() > 0 }

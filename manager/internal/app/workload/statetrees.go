@@ -136,12 +136,13 @@ func (s *stateSearch) dirsOfScripts() (dirs []string) {
 // dirsOfJobs returns where jobs keep their files. They may have the app's user.
 func (s *stateSearch) dirsOfJobs() (all []string) {
 	for _, app := range s.Config.Apps {
-		if !app.Schedule.IsSet() {
+		isUnit := app.Unit != "" && app.Compose == ""
+		if !isUnit || !app.Schedule.IsSet() {
 			continue
 		}
-		var outline systemdunit.Outline
-		if app.Unit != "" && app.Compose == "" {
-			outline, _ = systemdunit.ReadOutline(app.Unit) // without it, there is only one more question
+		outline, isRead := systemdunit.ReadOutline(app.Unit)
+		if !isRead {
+			continue // that costs only one more question
 		}
 		all = append(all, outline.StateDirs...)
 	}

@@ -130,7 +130,11 @@ func (u *UserDirs) searchWhole(b bounds) {
 func (u *UserDirs) explore(ctx context.Context, tops []string, reach storage.Reach, withFiles bool, b bounds, found userDirs) {
 	tops = slices.DeleteFunc(tops, func(top string) bool { return top != "/" && !b.mayEnter(top) })
 	storage.Explore(ctx, tops, reach, func(path string, entry fs.DirEntry) (enter bool) {
-		if entry.IsDir() && !b.mayEnter(path) || !entry.IsDir() && !(withFiles && entry.Type().IsRegular()) {
+		isWanted := withFiles && entry.Type().IsRegular()
+		if entry.IsDir() {
+			isWanted = b.mayEnter(path)
+		}
+		if !isWanted {
 			return false
 		}
 		info, err := entry.Info()

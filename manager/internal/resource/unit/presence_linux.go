@@ -37,7 +37,8 @@ type presence struct {
 
 // begin is called when the unit has started.
 func (p *presence) begin(ctx context.Context, st service.State) {
-	p.told.PID, p.invocation = st.MainPID, st.Invocation
+	p.told.PID = st.MainPID
+	p.invocation = st.Invocation
 	p.allowed = make(chan os.Signal, 1)
 	signal.Notify(p.allowed, allowSignal)
 	p.hold(ctx)

@@ -221,7 +221,8 @@ func (t *take) prepare() {
 		hasBusyFiles = hasBusyFiles || len(v.files) > 0
 	}
 	for _, v := range t.views {
-		v.mapped, v.whole = mapped, tree.ListsAll(t.scene.PauseMax)
+		v.mapped = mapped
+		v.whole = tree.ListsAll(t.scene.PauseMax)
 	}
 	if hasBusyFiles && t.inside == nil {
 		t.noteProcesses()

@@ -60,6 +60,9 @@ func (w *World) hasFitData(job policy.App) bool {
 	if !w.Knobs.Copies || a == nil {
 		return true
 	}
+	if w.isSuperseded(a, w.datasets[job]) { // a start would replace a standby's later files, so a person must choose
+		return false
+	}
 	report := w.withCopier(a, w.datasets[job], w.datasets[job].judge(a))
 	return report.State == appdata.Fit && report == a.stampers[job].told && !w.awaitsHolder(a, w.datasets[job])
 }

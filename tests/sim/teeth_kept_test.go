@@ -28,7 +28,7 @@ var keptTeeth = []tooth{
 	keptTooth("a database waits on an instant", "C6|I5|I6", edit{fileInstant, "(c.Waits || !r.Instant)", "true"}),
 	keptTooth("a blurred copy keeps a database from an instant", "C6|I5|I6", edit{fileCopies, "waits != k.waitsOn(n) {", "false {"}),
 	keptTooth("a database gives its instant up", "C8", edit{fileInstant, "return own.Instant &&", "return false &&"}),
-	keptTooth("a copy gets the stamp of its end", "loss|C3", edit{"policy/appdata/offer.go", "\t\t\te.Final = 0", "\t\t\te = end[i]"}),
+	keptTooth("a copy gets the stamp of its end", "loss|C1|C3", edit{"policy/appdata/offer.go", "\t\t\te.Final = 0", "\t\t\te = end[i]"}),
 	keptTooth("the release waits for no copy", "C4|I5|I6", edit{inMachine + "owner.go", " || a.awaitsLastCopy()", ""}),
 	keptTooth("the stop waits for no copy", "C5", edit{fileCopies, "return k.head.move.HoldsStop() &&", "return false &&"}),
 	keptTooth("the best standby trails a worse one", "C7", edit{"policy/appdata/standby.go", "source.Trails = ", "source.Trails = false && "}),

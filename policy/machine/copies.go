@@ -53,7 +53,14 @@ func (k keeping) catchesUp(h holding, n node.Name) bool {
 	if h.isStranded || owner == n || !appdata.Works(theirs) || !appdata.Works(m.dataOn(h.app, owner).Copy) {
 		return false
 	}
+	if k.hasUnfitDataOn(n) { // that node takes no part in the rounds, so it would get no last copy
+		return false
+	}
 	return k.leavesFinalStamp(h, owner) && (!theirs.Rests || k.isCommandedTo(n))
+}
+
+func (k keeping) hasUnfitDataOn(n node.Name) bool {
+	return slices.ContainsFunc(k.kept, func(b *app) bool { return k.m.dataOn(b, n).State == appdata.Unfit })
 }
 
 // leavesFinalStamp reports whether the app has started on the owner, so that its end there allows a complete copy.

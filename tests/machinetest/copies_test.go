@@ -360,6 +360,34 @@ func TestAServiceTakesTheDataOfItsJobAlong(t *testing.T) {
 	k.want("n1", 3, 0)
 }
 
+// No move would make a last copy for the better node, so each of its requests would only restart the service.
+func TestAServiceIsNotStoppedForANodeThatLacksTheDataOfItsJob(t *testing.T) {
+	k := keptOnN1(t, func(k *keptCluster) {
+		job := startedAtBoot(distributedApp(specOf("dump", "n1", "n2", "n3")))
+		job.Spec.Schedule = policy.Schedule{Cron: "@daily", Timeout: policy.Duration(time.Second)}
+		job.HasData = true
+		k.apps = append(k.apps, job)
+		for _, a := range k.apps {
+			a.Spec.Together = []policy.App{"myapp", "dump"}
+		}
+	})
+	k.order("n1", drain("n1"), "ok")
+	k.run(10 * time.Second)
+	k.want("n2", 1, 0)
+	for _, n := range k.nodes {
+		accepted := appdata.Report{State: appdata.Unfit, Problem: "the next start is on n2", Holder: "n2@h", Chosen: true}
+		if n.name == "n2@h" {
+			accepted = appdata.Report{State: appdata.Fit, Holder: "n2@h", Chosen: true, Accepted: true}
+		}
+		accepted.Copy.Every = policy.Duration(time.Minute)
+		n.step(machine.DataChecked{App: "dump", Report: accepted})
+	}
+	k.run(10 * time.Second)
+	k.order("n1", undrain("n1"), "ok")
+	k.run(10 * time.Minute)
+	k.want("n2", 1, 0)
+}
+
 func TestAnAppThatMustLeaveWaitsUntilACopyWorks(t *testing.T) {
 	forced := drain("n1")
 	forced.Force = true

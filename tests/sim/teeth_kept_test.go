@@ -49,5 +49,6 @@ var keptTeeth = []tooth{
 	moveTooth("priority beats a newer copy", "TestTheNewestCopyReplacesALostHolder", edit{inMachine + "holder.go", " || m.keepingOf(head).isBetterOn(other, n)", ""}),
 	moveTooth("a failed move is repeated at once", "TestAFailedLastCopyCostsOneRestart", edit{fileCopies, "!theirs.Rests ||", "true ||"}),
 	moveTooth("a group moves before it has started", "TestAHangingLastCopyCostsAGroupOneRestart", edit{fileCopies, "m.reportOf(b, owner).Began", "m.reportOf(k.head, owner).Began"}),
+	moveTooth("a node without a job's data asks for its service", "TestAServiceIsNotStoppedForANodeThatLacksTheDataOfItsJob", edit{fileCopies, "if k.hasUnfitDataOn(n) {", "if false {"}),
 	moveTooth("a shutdown waits for no copy", "TestAShutdownKeepsItsLeaseDuringALongLastCopy", edit{inMachine + "exit.go", " && !slices.ContainsFunc(m.apps, (*app).awaitsLastCopy)", ""}),
 }

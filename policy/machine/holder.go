@@ -93,6 +93,14 @@ func (m *facts) awaitsAccepted(job *app, n node.Name) bool {
 	if m.serviceOf(job) == nil || !job.data.Chosen || chosen == n || m.liveOwner(service) != "" || service.lastNode() == chosen {
 		return false
 	}
+	// The chosen node may lack the service's data, or wait for that of node n. Then both would wait for ever.
+	isBarred := func(b *app) bool {
+		theirs := m.dataOn(b, chosen)
+		return theirs.State == appdata.Unfit || theirs.Holder == n && appdata.Lacks(theirs, m.dataOn(b, n))
+	}
+	if slices.ContainsFunc(m.groupOrSelf(service), isBarred) {
+		return false
+	}
 	return m.reportOf(service, chosen).phase == PhaseUp && !m.failedOn(service, chosen) && !m.isDrained(chosen)
 }
 

@@ -216,6 +216,28 @@ func TestAFirstStartWaitsForASecondLookOfABetterNode(t *testing.T) {
 	})
 }
 
+// The chosen node waits for the holder of the service's data, so that holder must not wait for the chosen node.
+func TestAServiceStartsOnItsHolderAlthoughItsJobWasAcceptedElsewhere(t *testing.T) {
+	c := heldByN1(t, func(c *cluster) {
+		job := startedAtBoot(distributedApp(specOf("dump", "n1", "n2", "n3")))
+		job.Spec.Schedule = policy.Schedule{Cron: "@daily", Timeout: policy.Duration(time.Second)}
+		job.HasData = true
+		c.apps = append(c.apps, job)
+		for _, a := range c.apps {
+			a.Spec.Together = []policy.App{"myapp", "dump"}
+		}
+	})
+	elsewhere := appdata.Report{State: appdata.Unfit, Problem: "the next start is on n2", Holder: "n2@h", Chosen: true}
+	c.node("n2").step(machine.DataChecked{App: "dump", Report: appdata.Report{State: appdata.Fit, Holder: "n2@h", Chosen: true, Accepted: true}})
+	c.node("n3").step(machine.DataChecked{App: "dump", Report: elsewhere})
+	c.node("n1").kill()
+	c.node("n1").boot()
+	c.node("n1").findsData(ownData)
+	c.node("n1").step(machine.DataChecked{App: "dump", Report: elsewhere})
+	c.run(time.Minute)
+	c.wantOn("n1")
+}
+
 // The service needs no data, so it runs on. Its move would start the job on an incomplete copy.
 func TestAServiceStaysWhereItsJobHasLostItsData(t *testing.T) {
 	c := heldByN1(t, func(c *cluster) {

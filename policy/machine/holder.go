@@ -93,10 +93,13 @@ func (m *facts) awaitsAccepted(job *app, n node.Name) bool {
 	if m.serviceOf(job) == nil || !job.data.Chosen || chosen == n || m.liveOwner(service) != "" || service.lastNode() == chosen {
 		return false
 	}
-	// The chosen node may lack the service's data, or wait for that of node n. Then both would wait for ever.
+	// If the chosen node can't start the service, or waits for the data of node n, both would wait for ever.
 	isBarred := func(b *app) bool {
+		if r := m.reportOf(b, chosen); r.Unable != "" || !r.Started {
+			return true
+		}
 		theirs := m.dataOn(b, chosen)
-		return theirs.State == appdata.Unfit || theirs.Holder == n && appdata.Lacks(theirs, m.dataOn(b, n))
+		return theirs.Holder == n && appdata.Lacks(theirs, m.dataOn(b, n))
 	}
 	if slices.ContainsFunc(m.groupOrSelf(service), isBarred) {
 		return false

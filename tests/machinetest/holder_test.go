@@ -216,8 +216,18 @@ func TestAFirstStartWaitsForASecondLookOfABetterNode(t *testing.T) {
 	})
 }
 
-// The chosen node waits for the holder of the service's data, so that holder must not wait for the chosen node.
+// The chosen node can't start the service, so the holder of the service's data must not wait for it.
 func TestAServiceStartsOnItsHolderAlthoughItsJobWasAcceptedElsewhere(t *testing.T) {
+	t.Run("it waits for the holder", func(t *testing.T) { startBesideAcceptedJob(t, func(*cluster) {}) })
+	t.Run("it has no permit", func(t *testing.T) {
+		startBesideAcceptedJob(t, func(c *cluster) {
+			c.order("n2", machine.Command{Verb: machine.VerbPermit, App: "myapp"}, "ok")
+			c.node("n2").findsData(appdata.Report{State: appdata.Fit, IsCopy: true, Since: 1, Start: 1, Holder: "n1@h", Final: true})
+		})
+	})
+}
+
+func startBesideAcceptedJob(t *testing.T, bar func(*cluster)) {
 	c := heldByN1(t, func(c *cluster) {
 		job := startedAtBoot(distributedApp(specOf("dump", "n1", "n2", "n3")))
 		job.Spec.Schedule = policy.Schedule{Cron: "@daily", Timeout: policy.Duration(time.Second)}
@@ -230,6 +240,7 @@ func TestAServiceStartsOnItsHolderAlthoughItsJobWasAcceptedElsewhere(t *testing.
 	elsewhere := appdata.Report{State: appdata.Unfit, Problem: "the next start is on n2", Holder: "n2@h", Chosen: true}
 	c.node("n2").step(machine.DataChecked{App: "dump", Report: appdata.Report{State: appdata.Fit, Holder: "n2@h", Chosen: true, Accepted: true}})
 	c.node("n3").step(machine.DataChecked{App: "dump", Report: elsewhere})
+	bar(c)
 	c.node("n1").kill()
 	c.node("n1").boot()
 	c.node("n1").findsData(ownData)

@@ -53,6 +53,7 @@ type app struct {
 	differs      bool            // see SettingsCompared
 	recheck      recheck
 	holderData   appdata.Report   // the last report of another node that had the data; it outlasts that node
+	chosenAt     Instant          // when this node has learned that an operator has accepted the data of a node
 	sawCopy      bool             // some report has depended on a holder; without one, anyHolder need not search them
 	releasedAt   policy.Time      // when this node learned that the app is free; 0: another node has it
 	givenUp      appdata.Parting  // see noteGivenUp

@@ -27,6 +27,9 @@ func (in DataChecked) apply(m *Machine) {
 	if in.State == appdata.Fit && (a.data.State == appdata.Unfit || a.data.Incomplete || in.Incomplete) {
 		m.head(a).fitness.DataArrived(a.App)
 	}
+	if in.Chosen && (!a.data.Chosen || in.Holder != a.data.Holder) {
+		a.chosenAt = m.now
+	}
 	a.data = in.Report
 	m.touch(a)
 	m.markChanged()

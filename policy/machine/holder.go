@@ -93,15 +93,8 @@ func (m *facts) awaitsAccepted(job *app, n node.Name) bool {
 	if m.serviceOf(job) == nil || !job.data.Chosen || chosen == n || m.liveOwner(service) != "" || service.lastNode() == chosen {
 		return false
 	}
-	// If the chosen node can't start the service, or waits for the data of node n, both would wait for ever.
-	isBarred := func(b *app) bool {
-		if r := m.reportOf(b, chosen); r.Unable != "" || !r.Started {
-			return true
-		}
-		theirs := m.dataOn(b, chosen)
-		return theirs.Holder == n && appdata.Lacks(theirs, m.dataOn(b, n))
-	}
-	if slices.ContainsFunc(m.groupOrSelf(service), isBarred) {
+	// The chosen node may be unable to start the service. One lease is enough for its look at the data, and its claim.
+	if service.rec == nil || service.isStopped() || m.passed(max(job.chosenAt, service.since).Add(lookMax+m.cfg.Lease.TTL)) {
 		return false
 	}
 	return m.reportOf(service, chosen).phase == PhaseUp && !m.failedOn(service, chosen) && !m.isDrained(chosen)

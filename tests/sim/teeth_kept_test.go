@@ -50,6 +50,6 @@ var keptTeeth = []tooth{
 	moveTooth("a failed move is repeated at once", "TestAFailedLastCopyCostsOneRestart", edit{fileCopies, "!theirs.Rests ||", "true ||"}),
 	moveTooth("a group moves before it has started", "TestAHangingLastCopyCostsAGroupOneRestart", edit{fileCopies, "m.reportOf(b, owner).Began", "m.reportOf(k.head, owner).Began"}),
 	moveTooth("a node without a job's data asks for its service", "TestAServiceIsNotStoppedForANodeThatLacksTheDataOfItsJob", edit{fileCopies, "if k.hasUnfitDataOn(n) {", "if false {"}),
-	moveTooth("a holder waits for the node of a job's data", "TestAServiceStartsOnItsHolderAlthoughItsJobWasAcceptedElsewhere", edit{inMachine + "holder.go", "slices.ContainsFunc(m.groupOrSelf(service), isBarred) {", "isBarred == nil {"}),
+	moveTooth("a holder waits for the node of a job's data", "TestAServiceStartsOnItsHolderAlthoughItsJobWasAcceptedElsewhere", edit{inMachine + "holder.go", " || m.passed(max(job.chosenAt, service.since).Add(lookMax+m.cfg.Lease.TTL)) {", " {"}),
 	moveTooth("a shutdown waits for no copy", "TestAShutdownKeepsItsLeaseDuringALongLastCopy", edit{inMachine + "exit.go", " && !slices.ContainsFunc(m.apps, (*app).awaitsLastCopy)", ""}),
 }

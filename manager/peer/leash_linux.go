@@ -10,44 +10,36 @@ import (
 	"runtime"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/internal/host/tripwire"
 )
 
 // leash is the program's end of the pipe.
-type leash struct{ fd uintptr }
+type leash struct{ tripwire.End }
 
 func newLeash() (_ leash, nodesEnd *os.File, _ error) {
-	var ends [2]int
-	if err := unix.Pipe2(ends[:], unix.O_CLOEXEC); err != nil {
+	reading, writing, err := tripwire.Pipe()
+	if err != nil {
 		return leash{}, nil, err
 	}
-	l := leash{uintptr(ends[0])}
-	nodesEnd = os.NewFile(uintptr(ends[1]), "leash")
-	_, noOwner := unix.FcntlInt(l.fd, unix.F_SETOWN, os.Getpid())
-	_, noSignal := unix.FcntlInt(l.fd, unix.F_SETSIG, int(unix.SIGKILL))
-	if err := errors.Join(noOwner, noSignal); err != nil {
-		l.close()
-		_ = nodesEnd.Close()
+	if err := reading.Aim(os.Getpid()); err != nil {
+		reading.Close()
+		writing.Close()
 		return leash{}, nil, fmt.Errorf("tie the program to its node: %w", err)
 	}
-	return l, nodesEnd, nil
+	return leash{reading}, os.NewFile(uintptr(writing), "leash"), nil
 }
 
 // tighten fails if the node has died already, because the kernel would send no signal then.
 func (l leash) tighten() error {
-	if _, err := unix.FcntlInt(l.fd, unix.F_SETFL, unix.O_ASYNC|unix.O_NONBLOCK); err != nil {
+	if err := l.Arm(unix.SIGKILL); err != nil {
 		return err
 	}
-	if _, err := unix.Read(int(l.fd), make([]byte, 1)); !errors.Is(err, unix.EAGAIN) {
+	if l.IsCut() {
 		return errors.New("the node has died")
 	}
 	return nil
 }
-
-func (l leash) loosen() {
-	_, _ = unix.FcntlInt(l.fd, unix.F_SETFL, unix.O_NONBLOCK) // can't fail on an open pipe
-}
-
-func (l leash) close() { _ = unix.Close(int(l.fd)) }
 
 // sendLeash gives the node's end to the child. A file that the child inherits would also reach each process
 // that an init function starts there, and the pipe would then outlive the node.

@@ -139,7 +139,7 @@ func (p Program) startChild() (*parent, error) {
 	par.child, _, par.socket, err = samehost.Reexec(childName, os.ProcAttr{Env: childEnv(), Files: files, Sys: &syscall.SysProcAttr{}})
 	if err != nil {
 		_ = par.trail.Close()
-		par.leash.close()
+		par.leash.Close()
 		return nil, err
 	}
 	par.ended = async.Go(par.awaitChild)
@@ -182,7 +182,7 @@ func (par *parent) end() string {
 	par.dieIfAnyRuns()
 	_ = par.socket.Close() // not earlier: the node takes that for the end of all functions
 	_ = par.trail.Close()
-	par.leash.close()
+	par.leash.Close()
 	async.ReceiveWithin(context.Background(), par.logged, lastLogMax)
 	return par.state.String()
 }
@@ -257,6 +257,6 @@ func (par *parent) forget(id callID) {
 	defer par.mu.Unlock()
 	delete(par.calls, id)
 	if len(par.calls) == 0 {
-		par.leash.loosen()
+		par.leash.Disarm()
 	}
 }

@@ -39,7 +39,7 @@ var folders = []folder{
 
 	{resource + "etc", "finds the files that hold the settings of a service", []string{"policy/..."}},
 	{resource + "unitnote", "keeps on the disk where the data of each unit is", []string{"policy/..."}},
-	{resource + "systemd", "has the connection to systemd, and the gates and tethers of units and projects", []string{resource + "unitnote", samehost}},
+	{resource + "systemd", "has the connection to systemd, and the gates and tripwires of units and projects", []string{resource + "unitnote", samehost}},
 	{resource + "compose", "runs a Docker Compose project as an app", []string{"policy/...", resource + "systemd", app + "lacks", samehost}},
 	{resource + "unit", "runs a systemd service as an app", []string{"policy/...", resource + "etc", resource + "systemd", app + "lacks", samehost}},
 	{resource + "floatingip", "holds the addresses that move with an app", []string{"policy", "policy/config", app + "run", app + "lacks", samehost}},

@@ -19,6 +19,7 @@ import (
 
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/host/leaseclock"
+	"github.com/regent/regent/internal/host/tripwire"
 	"github.com/regent/regent/manager/local/samehost"
 	"github.com/regent/regent/policy/candidate"
 )
@@ -83,7 +84,7 @@ type warden struct {
 	check     execCheck
 	hung      string // why the health check has stopped the command
 
-	killsGroup, wakesCandidate tripwire
+	killsGroup, wakesCandidate tripwire.Wire
 }
 
 func (w *warden) run() error {
@@ -189,8 +190,7 @@ func (w *warden) startCommand() (_ Result, started bool) {
 	}
 	attr := &syscall.ProcAttr{Env: w.environment(), Files: []uintptr{0, 1, 2}, Sys: &syscall.SysProcAttr{Setpgid: true, Pdeathsig: unix.SIGKILL}}
 	w.terminal.giveAtStart(attr.Sys)
-	err := errors.Join(w.killsGroup.lay(unix.SIGKILL), w.wakesCandidate.lay(unix.SIGCONT))
-	w.wakesCandidate.aim(os.Getppid())
+	err := w.layTripwires()
 	if err == nil {
 		samehost.Unprotected(func() { w.pid, err = syscall.ForkExec(string(w.Path), convert[string](w.Args), attr) })
 	}
@@ -204,7 +204,7 @@ func (w *warden) startCommand() (_ Result, started bool) {
 		w.terminal.takeBack(0)
 		return Result{Ended: candidate.Ended{Text: text, At: samehost.Boottime()}, Code: ExitCode(err)}, false
 	}
-	w.killsGroup.aim(-w.pid)
+	_ = w.killsGroup.Aim(-w.pid) // the group exists until this process reaps the command
 	return Result{}, true
 }
 
@@ -217,24 +217,16 @@ func (w *warden) environment() []string {
 	return env
 }
 
-// tripwire is a pipe that only this process has. When one end closes, the kernel sends a signal to the owner of the
-// other end. So the signal goes out when this process dies, even from SIGKILL.
-type tripwire [2]int
-
-func (t *tripwire) lay(s syscall.Signal) error {
-	if err := unix.Pipe2(t[:], unix.O_CLOEXEC); err != nil {
+// layTripwires prepares for the death of this process. The command's group gets its wire when it exists.
+func (w *warden) layTripwires() (err error) {
+	if w.killsGroup, err = tripwire.New(unix.SIGKILL); err != nil {
 		return err
 	}
-	return errors.Join(t.set(unix.F_SETSIG, int(s)), t.set(unix.F_SETFL, unix.O_ASYNC))
-}
-
-// aim names the process that gets the signal, or a process group if the number is negative. 0 means nobody.
-func (t *tripwire) aim(pid int) { _ = t.set(unix.F_SETOWN, pid) }
-
-func (t *tripwire) set(command, value int) error {
-	_, first := unix.FcntlInt(uintptr(t[0]), command, value)
-	_, second := unix.FcntlInt(uintptr(t[1]), command, value)
-	return errors.Join(first, second)
+	if w.wakesCandidate, err = tripwire.New(unix.SIGCONT); err != nil {
+		return err
+	}
+	_ = w.wakesCandidate.Aim(os.Getppid()) // fails only if the candidate has died, which the socket tells
+	return nil
 }
 
 // supervise returns when all processes of the command are gone. alive is false if the candidate has died.
@@ -363,10 +355,10 @@ func (w *warden) finish(why string) Result {
 	samehost.ReapChildren(0, w.childChanged)
 	byItself := w.status != nil && !w.warned
 	hadTerminal := w.terminal != nil && w.terminal.foreground() == w.pid
-	_ = unix.Close(w.killsGroup[1])
+	w.killsGroup.Trip()
 	_ = w.kill.Arm(0) // now only this process can find the rest
 	killDescendants(nil, w.childChanged)
-	w.wakesCandidate.aim(0)
+	_ = w.wakesCandidate.Aim(0) // can't fail
 	w.terminal.takeBack(w.pid)
 	r := Result{Ended: candidate.Ended{Outcome: candidate.Failed, At: samehost.Boottime(), Terminated: w.gotTerm}, Code: w.status.ExitStatus()}
 	switch r.Text = fmt.Sprintf("has ended with exit code %d", r.Code); {

@@ -1,5 +1,5 @@
-// Package compose runs a Docker Compose project as an app. Package systemd explains the stand-in, the gate, the seal and the tether.
-// The containers are scopes in the app's slice, so the seal and the tether reach them without Docker. Two things differ from a service:
+// Package compose runs a Docker Compose project as an app. Package systemd explains the stand-in, the gate, the seal and the tripwire.
+// The containers are scopes in the app's slice, so the seal and the tripwire reach them without Docker. Two things differ from a service:
 //
 //   - The gate is on the slice. systemd starts the slice only while the stand-in lives, and no container starts without it.
 //   - A slice that is already active would let a late container in. So a sentry waits in the slice for the end of the stand-in,

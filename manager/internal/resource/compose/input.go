@@ -28,7 +28,7 @@ type settings struct {
 	CgroupParent string   `json:"cgroup_parent"`
 	Restart      string   `json:"restart"`
 	PullPolicy   string   `json:"pull_policy"`
-	Init         bool     `json:"init,omitempty"` // the tether's signal can't kill the first process of a container
+	Init         bool     `json:"init,omitempty"` // the tripwire's signal can't kill the first process of a container
 	Environment  []string `json:"environment,omitempty"`
 	Volumes      []volume `json:"volumes,omitempty"`
 	Deploy       deploy   `json:"deploy,omitzero"`

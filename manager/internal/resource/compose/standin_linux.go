@@ -46,7 +46,7 @@ func (in StandIn) Run(env []string, started func(pid int, failure string), _ fun
 		started(0, err.Error())
 		os.Exit(1)
 	}
-	go systemd.Tether(r.processes)
+	go systemd.LayTripwires(r.processes)
 	endLogs := r.followLogs()
 	w := r.watch(ctx, in)
 	err := w.start(ctx)

@@ -5,6 +5,8 @@ import (
 	"os/signal"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/internal/host/tripwire"
 )
 
 // BecomeStandIn prepares this process for the work of a stand-in. The result ends at SIGTERM.
@@ -17,28 +19,44 @@ func BecomeStandIn() context.Context {
 	return ctx
 }
 
-// Tether makes the kernel kill the unit's process groups when this process ends. Each group gets a pipe. When one end closes,
-// the kernel sends a signal to the owner of the other end.
-func Tether(processes func() []int) {
+// LayTripwires makes the kernel kill the unit's process groups when this process ends. It never returns.
+func LayTripwires(processes func() []int) {
 	stirs := NewStirs()
-	for pipes := map[int][2]int{}; ; stirs.Await(context.Background()) {
+	wires := groupWires{}
+	for {
 		for _, pid := range processes() {
-			var ends [2]int
-			// For a moment, a new process is in the group of systemd.
-			if group, _ := unix.Getpgid(pid); group > 1 && pipes[group] == ends && unix.Pipe2(ends[:], unix.O_CLOEXEC) == nil {
-				pipes[group] = ends
-				for _, end := range ends {
-					_, _ = unix.FcntlInt(uintptr(end), unix.F_SETOWN, -group)
-					_, _ = unix.FcntlInt(uintptr(end), unix.F_SETSIG, int(unix.SIGKILL))
-					_, _ = unix.FcntlInt(uintptr(end), unix.F_SETFL, unix.O_ASYNC)
-				}
-			}
+			wires.add(pid)
 		}
-		for group, ends := range pipes {
-			if unix.Kill(-group, 0) == unix.ESRCH {
-				_, _ = unix.Close(ends[0]), unix.Close(ends[1])
-				delete(pipes, group)
-			}
+		wires.dropEnded()
+		stirs.Await(context.Background())
+	}
+}
+
+// groupWires has a tripwire for each process group.
+type groupWires map[int]tripwire.Wire
+
+// add leaves each failure to the next call.
+func (all groupWires) add(pid int) {
+	group, err := unix.Getpgid(pid)
+	if err != nil || group <= 1 { // for a moment, a new process is in the group of systemd
+		return
+	}
+	if _, isLaid := all[group]; isLaid {
+		return
+	}
+	wire, err := tripwire.New(unix.SIGKILL)
+	if err != nil {
+		return
+	}
+	all[group] = wire
+	_ = wire.Aim(-group) // fails only if the group has ended
+}
+
+func (all groupWires) dropEnded() {
+	for group, wire := range all {
+		if unix.Kill(-group, 0) == unix.ESRCH {
+			wire.Trip()
+			delete(all, group)
 		}
 	}
 }

@@ -36,7 +36,7 @@ func NewStirs() Stirs {
 // Await returns within a Tick after the processes of the slice or their groups have changed, and sometimes without a change.
 func (s Stirs) Await(ctx context.Context) { async.ReceiveWithin(ctx, s, async.UntilBeat(sleepMax)) }
 
-// StayAwake makes a stand-in stir itself, so that the tether of a start needs no node.
+// StayAwake makes a stand-in stir itself, so that the tripwire of a start needs no node.
 func StayAwake() (stop func()) {
 	return async.Start(context.Background(), func(ctx context.Context) {
 		for more := true; more; {

@@ -1,12 +1,12 @@
 // Package systemd has what the packages unit and compose share: the connection to systemd, the files of a gate, the
-// auxiliary units and the tether.
+// auxiliary units and the tripwire.
 //
 // The node runs a stand-in process like any command, and the app lives only as long as that process. So the app has the checks,
 // logs and guards of a command. Three things hold the app:
 //
 //  1. The gate. systemd refuses every start, unless a stand-in lives and has opened the gate.
 //  2. The seal. Whoever kills the stand-in also empties the app's slice, without systemd: see samehost.Unit.
-//  3. The tether. When the stand-in dies, the kernel kills the app's process groups. That needs no other process.
+//  3. The tripwire. When the stand-in dies, the kernel kills the app's process groups. That needs no other process.
 //
 // The kernel kills a hung node at its deadline, and the stand-in with the node. So none of the three needs a clock.
 package systemd

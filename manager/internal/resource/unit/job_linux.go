@@ -1,6 +1,6 @@
 package unit
 
-// The unit of a job runs to its end, once for each stand-in. It has the seal and the tether of a daemon. Its own timer may
+// The unit of a job runs to its end, once for each stand-in. It has the seal and the tripwire of a daemon. Its own timer may
 // stay enabled: the first start uses up the unit's condition, so systemd skips all others.
 
 import (

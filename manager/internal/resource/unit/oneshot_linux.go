@@ -1,6 +1,6 @@
 package unit
 
-// The work of a oneshot unit is in the kernel, and only the unit's own ExecStop ends it. A seal or a tether would kill that
+// The work of a oneshot unit is in the kernel, and only the unit's own ExecStop ends it. A seal or a tripwire would kill that
 // command. So such a unit has neither, and its stop is a step of the app's cleanup.
 
 import (

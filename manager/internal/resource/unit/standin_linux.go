@@ -29,7 +29,7 @@ func (in StandIn) Run(env []string, started func(pid int, failure string), chang
 	name, kind := in.Unit, in.Kind
 	endJournal := followJournal(name, kind)
 	if kind != service.Oneshot {
-		go systemd.Tether(samehost.Unit(name).Processes)
+		go systemd.LayTripwires(samehost.Unit(name).Processes)
 	}
 	k := Keeper{App: in.App, Log: slog.Default(), Remark: func(trouble.Trouble) {}}
 	lock, err := openGate(ctx, k, withLabel(name, env))

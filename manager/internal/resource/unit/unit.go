@@ -1,4 +1,4 @@
-// Package unit runs a systemd service as an app. Package systemd explains the stand-in, the gate, the seal and the tether.
+// Package unit runs a systemd service as an app. Package systemd explains the stand-in, the gate, the seal and the tripwire.
 // The gate of a service is a drop-in. It makes systemd skip every start, unless the stand-in holds the exclusive lock of a file.
 //
 // The rules are in package policy/resource/service. This package reads the facts, and carries out the steps.

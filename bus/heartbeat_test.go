@@ -55,7 +55,7 @@ func fullBeat() machine.Heartbeat {
 		},
 		Capability: machine.Numbered,
 		Monitoring: status.Monitoring{Notifier: status.Present, HTTP: status.Missing},
-		Identity:   "2026-01-02T15:04:05.123456789Z/4be1", Memory: true, Vouches: true, Together: true, Jobs: true, JobsFollow: true, Orders: true, Disk: "3f9a0c71b2de", CopyOf: "77c1e09ab3f4", Overdue: true, Answers: true, BadDisk: true, WardenFails: true, Held: []machine.HeldMove{{Pause: 7, App: "web", Text: "the return of web"}},
+		Identity:   "2026-01-02T15:04:05.123456789Z/4be1", Memory: true, Vouches: true, Disk: "3f9a0c71b2de", CopyOf: "77c1e09ab3f4", Overdue: true, Answers: true, BadDisk: true, WardenFails: true, Held: []machine.HeldMove{{Pause: 7, App: "web", Text: "the return of web"}},
 		Config:      &policy.Files{State: policy.FilesChanged, OtherSpec: true, Cookie: "0123456789abcdef", Hashes: map[string]string{"apps.runs": "fedcba9876543210"}},
 		Waiting:     []string{"node3@lxw to come", "a quorum"},
 		Remarks:     status.Remarks{{App: "runs", Kind: trouble.Killed, Text: "it was killed. Wait", Advice: "Wait", Time: 1767366245123}},

@@ -16,7 +16,7 @@ import (
 
 // How does a node with Settings.Peers change the voters? voters.Roster.ForPeers decides.
 
-// functionPeers returns the sorted list of a node. A program of 0.6.0 lacks this function, so nothing changes while one runs.
+// functionPeers returns the sorted list of a node.
 const functionPeers = "peers"
 
 func peersFunction(peers []node.Name) proc.Func {

@@ -56,7 +56,7 @@ const (
 	flagKeepAlive                   // opHello, opWelcome: see stream.keepAlive
 	flagLeave                       // opGroup: the members leave
 	flagAllGroups                   // opGroup: forget the sender's members; the next frames list them again
-	flagBatches                     // opHello, opWelcome: always set; without it, a node of 0.6.0 sends no batches
+	_                               // version 0.7.0 sets this one in opHello and opWelcome
 )
 
 // frame is a message between two nodes. Each op uses only some fields; the others are zero.

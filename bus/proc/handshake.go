@@ -107,7 +107,7 @@ func (c *conn) repeatHello(ctx context.Context, hello frame) error {
 
 // greeting returns a hello or a welcome.
 func (s *System) greeting(op op, hello uint64, keepAlive bool) frame {
-	f := frame{op: op, conn: hello, node: s.Node(), runID: s.RunID(), flags: flagBatches}
+	f := frame{op: op, conn: hello, node: s.Node(), runID: s.RunID()}
 	if s.opts.Hidden {
 		f.flags |= flagHidden
 	}

@@ -229,7 +229,7 @@ func openConn(s *System) *conn {
 	defer s.mu.Unlock()
 	c := s.newConn(s.peer(n2))
 	c.peer.conn = c
-	c.open(1, &frame{runID: "other", flags: flagBatches})
+	c.open(1, &frame{runID: "other"})
 	c.confirm()
 	return c
 }

@@ -75,7 +75,7 @@ func TestUntriedChangeNeedsTheFlag(t *testing.T) {
 		s.does("apply --dry-run "+file, 1, "n4@h", "--allow-untried")
 		s.does("apply --yes --json "+file, 1, "--allow-untried", "nothing was changed", `"changed":false`)
 		s.does("apply --yes --allow-untried "+s.drafts("apps:", "watchdog: /no/such/device\napps:"), 2, "a watchdog needs")
-		a := s.delivers("n1@h", applying.Request{Step: applying.Check, Judges: true, File: []byte(s.read(file))})
+		a := s.delivers("n1@h", applying.Request{Step: applying.Check, File: []byte(s.read(file))})
 		if a.Boot == nil || len(a.Boot.Causes(true, nil)) == 0 {
 			s.t.Errorf("the node names no objection that the command could judge: %+v", a)
 		}

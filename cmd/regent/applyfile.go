@@ -128,7 +128,7 @@ func (f *applyFlags) deliverAndApply(ctx context.Context, c *client, k *courier)
 // propose lets the nodes check the file, and makes the plan.
 func (f *applyFlags) propose(ctx context.Context, c *client, k *courier, nodes []node.Name, show bool) (p proposal, _ error) {
 	checks := async.Map(nodes, func(n node.Name) checkedNode {
-		a, err := k.send(ctx, n, applying.Request{Step: applying.Check, Judges: true, File: k.file})
+		a, err := k.send(ctx, n, applying.Request{Step: applying.Check, File: k.file})
 		return checkedNode{a, n, err}
 	})
 	if err := k.refusals(checks); err != nil {
@@ -210,7 +210,7 @@ func (k *courier) refusals(checks []checkedNode) error {
 			for i := range n.Errors {
 				n.Errors[i] = k.named(n.Errors[i])
 			}
-			n.err = usage("apply on "+string(n.name), "%s", strings.Join(n.Errors, "; ")).WithHint(k.hintForErrors(n.Errors))
+			n.err = usage("apply on "+string(n.name), "%s", strings.Join(n.Errors, "; ")).WithHint("fix the file, and run the command again")
 		}
 		if i := slices.IndexFunc(n.Changes, func(c config.Change) bool { return c.Effect == config.Unusable }); i >= 0 {
 			c := n.Changes[i]
@@ -223,18 +223,6 @@ func (k *courier) refusals(checks []checkedNode) error {
 		nodes, errs = append(nodes, n.name), append(errs, n.err)
 	}
 	return changedNothing(remote.JoinOfNodes(nodes, errs))
-}
-
-// eachIsUnknown is what version 0.6.0 says about "nodes: each".
-const eachIsUnknown = `expected a list of nodes, found the string "each"`
-
-// hintForErrors tells a mistake in the file from a spelling that only the node doesn't know yet.
-func (k *courier) hintForErrors(messages []string) string {
-	_, err := config.Load(func(string) ([]byte, error) { return k.file, nil }, k.name)
-	if err == nil && strings.Contains(strings.Join(messages, "\n"), eachIsUnknown) {
-		return "an older regent does not know nodes: each. Upgrade all nodes first"
-	}
-	return "fix the file, and run the command again"
 }
 
 func changedNothing(err error) error {

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/regent/regent/policy/config"
@@ -27,21 +26,5 @@ Without the key user, a command runs as the node's user, normally root: db
 	}
 	if got := summaryTable(summarize(c)); got != want {
 		t.Errorf("got:\n%s", got)
-	}
-}
-
-func TestApplyBlamesAnOlderNodeOnlyForACorrectFile(t *testing.T) {
-	const noEach = "f.yaml:1:33: " + eachIsUnknown
-	for _, c := range []struct {
-		file, refusal string
-		older         bool
-	}{
-		{"apps: {a: {command: [a], nodes: each}}", noEach, true},
-		{"apps: {a: {command: [a], nodes: each, disposable: srv}}", noEach, false},
-	} {
-		k := courier{name: "f.yaml", file: []byte(c.file)}
-		if hint := k.hintForErrors([]string{c.refusal}); strings.Contains(hint, "older regent") != c.older {
-			t.Errorf("%s: %s", c.file, hint)
-		}
 	}
 }

@@ -46,7 +46,7 @@ func readUnitNotes(cmd *cobra.Command, units []string, withCommands bool) (notes
 		fromFile := leaving.Note{App: app.Name, Data: leaving.PlaceOf(app)}
 		i := slices.Index(units, app.Unit)
 		switch {
-		case i >= 0 && notes[i].App == "": // a node of 0.6.0 writes none
+		case i >= 0 && notes[i].App == "": // no node has left a note
 			notes[i].Note = fromFile
 		case app.Unit == "" && withCommands && fromFile.Data == leaving.Copies:
 			notes = append(notes, unitNote{Note: fromFile})

@@ -89,7 +89,7 @@ func (stop) request(a explain.Action) service.Request {
 
 func (stop) do(ctx context.Context, o *Order) error {
 	r := o.request()
-	r.Member = o.app().Apart && !o.Group // only then, because a node of 0.6.0 refuses this field
+	r.Member = o.app().Apart && !o.Group
 	if err := o.c.askAny(ctx, o.Before, r); err != nil {
 		return err
 	}

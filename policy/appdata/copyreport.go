@@ -43,7 +43,7 @@ type CopyReport struct {
 	AsideCount int    `json:"aside_count,omitempty"` // of all such directories
 	AsideRest  string `json:"aside_rest,omitempty"`  // the other ones, with a comma after each but the last; empty if they don't fit
 
-	AsideBytes  int64 `json:"aside_bytes,omitempty"`  // of all of them; version 0.6.0 does not tell
+	AsideBytes  int64 `json:"aside_bytes,omitempty"`  // of all of them
 	AsideCrowds bool  `json:"aside_crowds,omitempty"` // the room on the disk of one of them is short
 }
 

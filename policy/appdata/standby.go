@@ -75,6 +75,9 @@ func (s Standby) Source() Source {
 // ErrOvertaken ends an attempt without a result.
 var ErrOvertaken = errors.New("the data has another holder")
 
+// ErrTooOld is why two nodes exchange no copy.
+var ErrTooOld = errors.New("its regent is older than 0.7.0. Upgrade regent there")
+
 // IsOvertaken reports whether the node would no longer copy from the holder with which an attempt has begun.
 func (s Standby) IsOvertaken(began Source) bool { return s.Source().Holder != began.Holder }
 

@@ -31,7 +31,6 @@ type Request struct {
 	Ticket  string `json:"ticket,omitempty"`
 	Command string `json:"command,omitempty"` // a random name of this run of the command
 	Base    string `json:"base,omitempty"`    // Install: the Present of the check
-	Judges  bool   `json:"judges,omitempty"`  // Check: always set, or a node of 0.6.0 would refuse what the command may overrule
 	File    []byte `json:"-"`                 // Check, Install and Undo
 }
 

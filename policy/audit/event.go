@@ -125,7 +125,7 @@ const (
 	NodeSuspect    EventType = "node_suspect"     // a node is silent, or has lost its connection
 	NodeDown       EventType = "node_down"        // a node is proved dead; once for each death
 	NodeLeft       EventType = "node_left"        // a node has shut down
-	NodeRefused    EventType = "node_refused"     // a node runs a version before 0.6.0
+	NodeRefused    EventType = "node_refused"     // a node runs a version before 0.7.0
 	AppStarting    EventType = "app_starting"     // a start has begun
 	AppStarted     EventType = "app_started"      // a start is complete
 	AppStartFailed EventType = "app_start_failed" // a start has failed

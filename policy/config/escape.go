@@ -116,7 +116,7 @@ func (c call) leavesContainer() bool {
 
 var rarePrograms = regexp.MustCompile(`^(` + rareWrappers + `|run0|autossh|invoke-rc\.d|pm2|ctr|lxc|incus|lxc-(attach|execute)|pct|qm|VBoxManage|vboxmanage)$`)
 
-// isRare reports whether a node of version 0.6.0 has started a unit with this call, whatever followed it.
+// isRare reports whether a node starts a unit with this call, whatever follows it. Such a unit may run today.
 func (c call) isRare() bool {
 	switch c.program() {
 	case "runuser":

@@ -126,7 +126,7 @@ func (a App) settings() Settings {
 	return s
 }
 
-// hashedSettings returns the settings that nodes compare. The same file must give the same text as in version 0.6.0,
+// hashedSettings returns the settings that nodes compare. The same file must give the same text as in version 0.7.0,
 // in which the default of on_failure was "continue".
 func (a App) hashedSettings() Settings {
 	a.Cleanup.Blocks = a.Cleanup.Blocks && a.Cleanup.onFailureGiven
@@ -150,7 +150,7 @@ const comparedAppsMax = 100
 // entry "apps.APP" for each app that has a command. Its addresses have an entry of their own, because they must be the same.
 // A client node needs no timing and no ports in its files.
 func (p *Printer) Compared(c *Config, self node.Name, lease policy.Lease) Settings {
-	if lease.ShortIsDefault || lease.FarPulses && c.Lease == shortestExternal { // the same file gives a node of 0.6.0, or one with apps in Go, only the long lease
+	if lease.ShortIsDefault || lease.FarPulses && c.Lease == shortestExternal { // the same file gives a node with apps in Go only the long lease
 		lease.Short = 0
 	}
 	s := Settings{"lease": (cmp.Or(lease.Short, lease.TTL) - lease.Reset).String(), "kv_outage": lease.KVOutage.String(), "ports": inline(c.portKeys()).print()}
@@ -164,7 +164,7 @@ func (p *Printer) Compared(c *Config, self node.Name, lease policy.Lease) Settin
 	}
 	apps := slices.DeleteFunc(slices.Clone(c.Apps), func(a App) bool { return !a.Defined() })
 	texts := convert(apps, func(a App) string {
-		// The hashes must equal those of 0.6.0, which have the defaults too.
+		// The hashes must equal those of 0.7.0, which have the defaults too.
 		a.StopTimeoutGiven = true
 		a.RestartGiven = true
 		return printMap(p.compared.of(a), plain)

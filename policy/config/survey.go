@@ -16,7 +16,6 @@ type Survey struct {
 	Specs        []policy.Spec `json:"specs,omitempty"`
 	ClusterSpecs []policy.Spec `json:"cluster_specs,omitempty"`
 	OtherLists   bool          `json:"other_lists,omitempty"` // the node has not reloaded Specs, which say whose units it takes
-	JobsFollow   bool          `json:"jobs_follow,omitempty"` // always true; without it, a command of 0.6.0 gives no job a group
 	Hashes       Settings      `json:"hashes"`                // of OwnSettings
 
 	// ApplyPlan names the node's plan in a reload that is meant for all nodes, also for those that are down.
@@ -64,7 +63,7 @@ type RunningUnit struct {
 
 // Survey describes the files for which r was planned, without the hashes and without what only the machine knows.
 func (r Reload) Survey(used, files *Config, inGo func(policy.App) bool) Survey {
-	s := Survey{JobsFollow: true, Specs: files.Specs, OtherLists: !policy.SameSpecs(used.Specs, r.Config.Specs)}
+	s := Survey{Specs: files.Specs, OtherLists: !policy.SameSpecs(used.Specs, r.Config.Specs)}
 	advised := map[string]bool{}
 	for _, c := range r.Changes {
 		if c.Effect == NotApplied {

@@ -157,7 +157,7 @@ func TestAFailoverGoesToAnInstantBesideANewerBlurredCopy(t *testing.T) {
 }
 
 func TestWhatTheCheckSaysAboutInstants(t *testing.T) {
-	const blur = "/srv/a. b keeps changing. Raise copy_pause, or leave it out with copy_except"
+	const blur = "/srv/a. b keeps changing. Raise copy_pause"
 	other := appdata.Caution{Searched: true}
 	db := appdata.Caution{Searched: true, Database: appdata.Database{Kind: "SQLite", Path: "/srv/db"}}
 	waits, uses := db, db

@@ -190,8 +190,6 @@ func (f *finder) setAside(a *status.App, c status.Candidate) {
 	}
 	if c.Copy.AsideBytes > 0 {
 		t.Text += fmt.Sprintf(" (%s)", appdata.SizeWords(asideBytes(f.Document, a, c.Node)))
-	} else { // a node of 0.6.0 can't answer that command
-		t.Text += ", in " + strings.TrimSuffix(c.Copy.Aside+", "+c.Copy.AsideRest, ", ")
 	}
 	if c.Copy.AsideCrowds {
 		t.Kind = trouble.AsideCrowds
@@ -240,6 +238,5 @@ func splitBlur(blur string) (cause, wayOut string) {
 	if i < 0 {
 		return blur, "The node tries again by itself"
 	}
-	// An owner of version 0.6.0 gives this advice even for a table.
-	return blur[:i], strings.NewReplacer(", or leave it out with copy_except", "", "leave it out with copy_except, or ", "").Replace(blur[i+len(". "):])
+	return blur[:i], blur[i+len(". "):]
 }

@@ -379,7 +379,7 @@ var standingWords = map[status.Standing]wording{
 	status.StandingCleanup:    {"the cleanup failed there: {error}", "Fix the cause, then run: regent reset {app}"},
 	status.StandingDisk:       {"it can't write to its data directory: the disk is full or read-only", "Run there: regent doctor"},
 	status.StandingNewer:      {text: "a newer regent has written the record. Upgrade this node"},
-	status.StandingTooOld:     {"its regent is older than 0.6.0", "Upgrade regent there"},
+	status.StandingTooOld:     {"its regent is older than 0.7.0", "Upgrade regent there"},
 	status.StandingIneligible: {text: "it fails the check eligible: {error}"},
 	status.StandingNoData:     {"it lacks the app's data: {error}", "Copy the data there, or add the key copy_every. To use what it has, run: regent accept {app} --on {node}"},
 	status.StandingIncomplete: {text: "its copy of the data is incomplete"},

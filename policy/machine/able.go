@@ -63,9 +63,6 @@ func (m *facts) reportOf(a *app, n node.Name) (r report) {
 		}
 	} else if mb := m.memberOf[n]; mb.isUp() {
 		r = report{a.reportBy(n), mb.heartbeat.Phase, mb.heartbeat.Hidden, mb.heartbeat.Session != ""}
-		if isOnlyForOlderNodes(r.Unable) {
-			r.Unable = ""
-		}
 		if mb.isTooOld() {
 			r.Unable = status.StandingTooOld
 		}

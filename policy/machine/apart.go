@@ -49,22 +49,13 @@ func (m *facts) withNeeded(a *app) []*app {
 	return append(needed, a)
 }
 
-// isApart reports whether some of the app's group can run without it. A node of 0.6.0 would run a member that is out,
-// and its status would call an idle instance running.
+// isApart reports whether some of the app's group can run without it.
 func (m *facts) isApart(a *app) bool {
 	group := m.group(a)
-	if len(group) <= 1+len(m.dependants(a)) || slices.ContainsFunc(group, func(b *app) bool { return !b.knowsNeeds() }) {
+	if slices.ContainsFunc(group, func(b *app) bool { return !b.knowsNeeds() }) {
 		return false
 	}
-	return !m.hasOldNode(a)
-}
-
-// hasOldNode reports whether a node of 0.6.0 is up, or may return to run the app.
-func (m *facts) hasOldNode(a *app) bool {
-	isOld := func(mb *member) bool {
-		return mb.known && mb.heartbeat.Capability < Numbered && (mb.isUp() || a.listed(mb.name))
-	}
-	return m.anyMember(isOld)
+	return len(group) > 1+len(m.dependants(a))
 }
 
 // outCause returns the member because of which the app is out, or nil. That may be the app itself.

@@ -2,7 +2,6 @@ package machine
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 
 	"github.com/regent/regent/policy/audit"
@@ -23,13 +22,9 @@ const (
 	currentCapability = Numbered
 )
 
-var before060 = regexp.MustCompile(`^v?0\.[0-5]\.\d+$`)
-
-// isTooOld reports whether the node runs a version before 0.6.0. Most Go programs name no version, so for them only
-// the flag of 0.4.0 can tell. The copies of data have their own check.
+// isTooOld reports whether the node runs a version before 0.7.0.
 func (mb *member) isTooOld() bool {
-	b := &mb.heartbeat
-	return mb.known && b.Capability == Unnumbered && (!b.JobsFollow || before060.MatchString(b.Version))
+	return mb.known && mb.heartbeat.Capability < Numbered
 }
 
 // refuseOldNodes names the nodes that are too old. It uses a remark, because the status of those nodes shows that too.
@@ -43,7 +38,7 @@ func (m *Machine) refuseOldNodes() {
 	}
 	remark := Remarked{Kind: trouble.TooOld, Advice: "Upgrade regent there"}
 	if len(names) > 0 {
-		remark.Text = fmt.Sprintf("a version before 0.6.0 runs on %s, and is refused as a standby", status.JoinFirst(names, 5, ", "))
+		remark.Text = fmt.Sprintf("a version before 0.7.0 runs on %s, and is refused as a standby", status.JoinFirst(names, 5, ", "))
 	}
 	before := m.remarks
 	remark.apply(m)

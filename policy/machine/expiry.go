@@ -70,8 +70,7 @@ func (m *facts) ownerWouldLeave(a *app) bool {
 // latelyMin is how long an app must run well until its next failure counts as a new one.
 const latelyMin = time.Hour
 
-// endLately lets this node count as untried again. Beside a node of 0.6.0 it does so at once. That node would choose
-// another successor than the rest, and two nodes could then wait for each other.
+// endLately lets this node count as untried again.
 func (m *Machine) endLately(a *app) {
 	f := &a.fitness
 	if !f.FailedLately() {
@@ -81,7 +80,7 @@ func (m *Machine) endLately(a *app) {
 	for _, b := range m.groupOrSelf(a) {
 		long = max(long, b.Restart.Within)
 	}
-	if m.hasOldNode(a) || m.runsWell(a) && m.passed(f.Well(m.now, long)) {
+	if m.runsWell(a) && m.passed(f.Well(m.now, long)) {
 		f.EndLately()
 		m.markChanged()
 	}

@@ -48,7 +48,7 @@ func (m *Machine) rereadHalt(a *app) {
 // commandHalt queues the stop of one member.
 func (m *Machine) commandHalt(a *app, c *call) *Refusal {
 	if !m.isApart(a) {
-		return refuse(RefuseOlder, "%s can't stop alone now, because its group or the nodes have just changed. Repeat the command", a.App)
+		return refuse(RefuseOlder, "%s can't stop alone now, because its group has just changed. Repeat the command", a.App)
 	}
 	c.app, c.list = a, &m.orderCalls
 	c.order = policy.Order{Verb: policy.OrderHalt, Name: string(a.App), By: c.By, Reason: c.Reason, Node: m.cfg.Self, ID: policy.Nonce(m.cfg.NewID())}

@@ -73,12 +73,6 @@ type Heartbeat struct {
 	Short   policy.Duration `json:"short,omitempty"`    // the short lease in the node's files
 	WhyLong string          `json:"why_long,omitempty"` // why that lease does not hold; only for display
 	Unasked bool            `json:"unasked,omitempty"`  // that lease is only the default; only for display
-
-	// These are for nodes of 0.6.0: see previous.go.
-	Together   bool `json:"together,omitempty"`
-	Jobs       bool `json:"jobs,omitempty"`
-	JobsFollow bool `json:"jobs_follow,omitempty"`
-	Orders     bool `json:"orders,omitempty"`
 }
 
 // Brief returns the heartbeat without its details.
@@ -279,7 +273,6 @@ func (m *Machine) details() Heartbeat {
 		Config: m.filesReport(), Waiting: m.waitingFor(), BadDisk: m.hasBadDisk(), Held: m.heldMoves(), WardenFails: m.wardenFails,
 		Remarks: m.remarks.Shown(), FileSystems: m.fileSystems, Rest: m.consentToRest(), Monitoring: m.monitoring,
 	}
-	b.flagFeatures()
 	if l := m.cfg.Lease; l.Short > 0 && !m.cfg.Hidden {
 		b.Short, b.WhyLong = policy.Duration(l.Short-l.Reset), m.lease.WhyLong(m.surveyPanel())
 		b.Unasked = l.ShortIsDefault
@@ -341,9 +334,7 @@ func (m *Machine) appHeartbeat(a *app) AppHeartbeat {
 	ab.Differs = a.differs
 	ab.Idle, ab.Setback = a.run.isIdle(), a.Setback
 	ab.Failback, ab.Stalled, ab.Returned = a.failback, a.stalled, m.tellsReturn(a)
-	if m.wasPassedOver(a, m.cfg.Self) {
-		ab.PassedOver, ab.Stalled = true, true // Stalled keeps nodes of 0.6.0 from waiting for this one
-	}
+	ab.PassedOver = m.wasPassedOver(a, m.cfg.Self)
 	if a.started {
 		ab.Type = a.restartType
 	}

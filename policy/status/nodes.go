@@ -53,7 +53,7 @@ type Monitoring struct {
 	HTTP     Presence `json:"http"`     // the node serves the page and the metrics
 }
 
-// Presence is empty for a node that has only just booted, and for one of 0.6.0.
+// Presence is empty for a node that has only just booted.
 type Presence string
 
 // The presences.

@@ -29,7 +29,7 @@ func RemarkOf(t trouble.Trouble, now policy.Time) Remark {
 	return r
 }
 
-// Trouble is the inverse of RemarkOf. Without Advice, the text is that of an error, or comes from a node of 0.6.0.
+// Trouble is the inverse of RemarkOf. Without Advice, the text is that of an error.
 func (r Remark) Trouble() trouble.Trouble {
 	t := trouble.Quoting(r.Kind, r.Text)
 	if cause, ok := strings.CutSuffix(r.Text, ". "+r.Advice); ok && r.Advice != "" {

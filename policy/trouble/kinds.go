@@ -245,7 +245,7 @@ var Table = []Row{
 	{Kind: Escapes, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "an app hands its work to processes that regent can't stop"},
 	{Kind: Timer, Level: Degraded, Fails: true, Topic: appsOfNode, Meaning: "a systemd timer triggers the unit of an app that has no schedule"},
 	{Kind: VoterAddress, Level: Degraded, Topic: appsOfNode, Meaning: "a machine has lost the address at which the others seek its voter"},
-	{Kind: TooOld, Level: Degraded, Fails: true, Topic: "versions", Meaning: "a node runs a version before 0.6.0, and is refused as a standby"},
+	{Kind: TooOld, Level: Degraded, Fails: true, Topic: "versions", Meaning: "a node runs a version before 0.7.0, and is refused as a standby"},
 	{Kind: LoginExpires, Level: Degraded, Topic: "login of {node}", Meaning: "the login of a node for NATS expires within two weeks"},
 	{Kind: CertificateExpires, Level: Degraded, Topic: "certificates of {node}", Meaning: "a certificate in a node's files expires within two weeks"},
 	{Kind: ServerCertificate, Level: Degraded, Topic: "certificates", Meaning: "the certificate of a NATS server expires within two weeks"},

@@ -47,7 +47,7 @@ func (r Roster) AskedFor(peers []node.Name) []node.Name {
 type PeerList struct {
 	Of    node.Name
 	IsUp  bool
-	Peers []node.Name // nil: it has none, like an arbiter or a program of 0.6.0
+	Peers []node.Name // nil: it has none, like an arbiter
 }
 
 // AllAgree reports whether each peer runs with this sorted list, and each voter outside it is down.

@@ -24,12 +24,32 @@ func TestListsKeepTheNamesOfEachRelease(t *testing.T) {
 					released, present = tags(released), tags(present)
 				}
 				for _, name := range released {
-					if !slices.Contains(present, name) {
+					if !slices.Contains(present, name) && !slices.Contains(retired, name) {
 						t.Errorf("%s has lost %q. Users of %s rely on it", file, name, r.Name)
 					}
 				}
 			}
 		})
+	}
+}
+
+// retired has the fields that no manual has shown, and that only a release before rig.Mates reads.
+var retired = []string{
+	"reply to file, sealed: files.jobs_follow,omitempty bool",
+	"reply to reload: files.jobs_follow,omitempty bool",
+	"request file, sealed: judges,omitempty bool",
+	"subject hb: jobs,omitempty bool",
+	"subject hb: jobs_follow,omitempty bool",
+	"subject hb: orders,omitempty bool",
+	"subject hb: together,omitempty bool",
+}
+
+// An older node still sends them, so they must get no new meaning.
+func TestRetiredNamesDoNotReturn(t *testing.T) {
+	for _, name := range lines(t, "json.txt") {
+		if slices.Contains(retired, name) {
+			t.Errorf("json.txt has %q again", name)
+		}
 	}
 }
 

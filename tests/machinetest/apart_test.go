@@ -232,19 +232,6 @@ func TestAJobNeedsOnlyWhatItNames(t *testing.T) {
 	g.wantSteps("+db@n1 +vacuum@n1")
 }
 
-func TestAMemberStopsAloneOnlyIfAllNodesKnowHow(t *testing.T) {
-	g := bootEstate(t)
-	g.asVersion("n3@h", "0.6.0", true)
-	g.node("n3").kill()
-	g.node("n3").boot()
-	g.run(10 * time.Second)
-	if new(g.document("n1")).FindApp("git").Apart {
-		t.Error("the status offers the stop of one member")
-	}
-	g.order("n1", stopMember("git"), "can't stop alone")
-	g.wantSteps("")
-}
-
 func TestAStoppedMemberStaysStoppedWithoutItsGroup(t *testing.T) {
 	g := bootEstate(t)
 	g.order("n2", stopMember("git"), "ok")

@@ -319,18 +319,6 @@ func TestAnAppThatCrashesSlowlyTriesItsWholeList(t *testing.T) {
 	c.runsOn(t, "n3")
 }
 
-func TestAllNodesChooseTheSuccessorLikeANodeOf060(t *testing.T) {
-	t.Parallel()
-	c := restartingApp(t, func(a *machine.AppConfig) { a.Restart.Max = 0 })
-	c.crashLoop("myapp", 1, time.Second)
-	c.run(runsWellFor)
-	c.asVersion("n3@h", "0.6.0", true)
-	c.node("n3").reboot()
-	c.crashLoop("myapp", 1, 20*time.Second)
-	c.run(10 * time.Second)
-	c.runsOn(t, "n1")
-}
-
 func TestAnAppThatFailsEverywhereBlocksNoDrain(t *testing.T) {
 	t.Parallel()
 	for name, nodes := range map[string]int{"one node": 1, "three nodes": 3} {

@@ -17,9 +17,6 @@ var expiryTeeth = []tooth{
 	{name: "expiry: two nodes pass an app between them", pkg: "tests/machinetest", by: "TestAnAppThatCrashesSlowlyTriesItsWholeList", edits: []edit{
 		{inMachine + "placement.go", "m.wasTriedOn(", "m.failedOn("},
 	}},
-	{name: "expiry: a node of 0.6.0 chooses another successor", pkg: "tests/machinetest", by: "TestAllNodesChooseTheSuccessorLikeANodeOf060", edits: []edit{
-		{inMachine + "expiry.go", "m.hasOldNode(a) || ", ""},
-	}},
 	{name: "expiry: an ineligible owner leaves each minute", pkg: "tests/machinetest", by: "TestEligibleCausesNoOutage", edits: []edit{
 		{inMachine + "expiry.go", " && !m.ownerWouldLeave(a)", ""},
 	}},

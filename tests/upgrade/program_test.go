@@ -12,7 +12,7 @@ import (
 	"github.com/regent/regent/tests/kit/wait"
 )
 
-// The program of docs/embed.md is deployed on one peer after the other. The new peers have a shorter lease, and a child.
+// The program of docs/embed.md is deployed on one peer after the other.
 func TestProgramBesideTheOldestMate(t *testing.T) {
 	t.Parallel()
 	const billing = "./tests/examples/billing"

@@ -198,7 +198,7 @@ func (r *rollout) crash(v *voter) {
 		})
 	})
 	v.boot()
-	wait.For(r.t, v.name+" has read the store", func() bool { // the doctor of 0.6.0 does not wait for that, and later ones only for seconds
+	wait.For(r.t, v.name+" has read the store", func() bool { // the doctor waits only seconds for that
 		doc := v.sees()
 		return string(doc.Node) == v.name && doc.HasStore() && len(doc.Waiting) == 0
 	})

@@ -29,15 +29,13 @@ func (c *Copies) serve(ctx context.Context, peer node.Name, conn net.Conn) {
 	}
 	copier := c.Of(r.App)
 	async.Receive(ctx, async.Go(func() { // a disk that hangs must not keep the node from ending
-		if err := copier.serve(ctx, conn); errors.Is(err, errOldStandby) { // it can't read the cause, so this node must tell
+		if err := copier.serve(ctx, conn); errors.Is(err, appdata.ErrTooOld) { // it can't read the cause, so this node must tell
 			copier.log.Warn("a standby is refused", "node", peer, "cause", err)
 		} else if err != nil {
 			copier.log.Debug("a standby has not got its copy", "node", peer, "cause", err) // the standby reports it
 		}
 	}))
 }
-
-var errOldStandby = errors.New("its regent is older than 0.6.0. Upgrade regent there")
 
 func refuse(conn io.Writer, why error) error {
 	return errors.Join(why, send(conn, offer{Refusal: why.Error()}))
@@ -67,7 +65,7 @@ func (c *Copier) serve(ctx context.Context, conn net.Conn) error {
 		return err
 	}
 	if !wanted.Except { // such a standby would remove the files that the list lacks
-		return errOldStandby
+		return appdata.ErrTooOld
 	}
 	var sources []dircopy.Source
 	for _, i := range wanted.Dirs {

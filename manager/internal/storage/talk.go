@@ -51,7 +51,7 @@ func (o offer) coversOf(c choice) (covers []dircopy.Cover) {
 type choice struct {
 	Dirs []int `json:"dirs"` // indexes into the offer, so that no standby names a path
 
-	Except bool `json:"except,omitempty"` // always true; without it, a holder of 0.6.0 ignores its patterns
+	Except bool `json:"except,omitempty"` // always true; a holder of 0.7.0 refuses a standby without it
 }
 
 type message interface{ request | offer | choice }
@@ -98,7 +98,7 @@ func receiveOffer(conn net.Conn, holder node.Name) (offer, error) {
 		return o, fmt.Errorf("on %s, %s", holder, o.Refusal)
 	}
 	if len(o.Covers) != len(o.Stamps) {
-		return o, fmt.Errorf("%s runs a regent older than 0.6.0. Upgrade regent there", holder)
+		return o, fmt.Errorf("%s is refused: %w", holder, appdata.ErrTooOld)
 	}
 	return o, nil
 }

@@ -58,7 +58,7 @@ type Start struct {
 	Resumes bool         // a service is down from an earlier step until this one
 	Place   Place
 
-	KeepStops bool // an operator has stopped a member alone. A node of 0.6.0 would refuse that word, but then there is none
+	KeepStops bool // an operator has stopped a member alone
 }
 
 // Move takes an app from a node that is no longer in its list.

@@ -17,4 +17,4 @@ var Releases = []Released{
 }
 
 // Mates are the releases whose nodes can run beside the present ones, the oldest first.
-var Mates = Releases[6:]
+var Mates = Releases[7:]

@@ -178,7 +178,6 @@ type fetch struct {
 	shelters         map[string]bool // the directories of the target that have a left-out mount below them
 
 	lastList *recollection
-	mayPatch bool    // the holder knows patchFrame
 	key      hashKey // the holder's, if it has one
 	pacer    pacer
 

@@ -104,9 +104,14 @@ func (f *fetch) makePlan(plan func(listing producer, add func(entry) error) erro
 		return err
 	}
 	s, err := f.receiveSummary()
+	if err != nil {
+		return err
+	}
 	f.stirred, f.change.TopTime = s.Stirred, s.TopTime
-	f.mayPatch = copy(f.key[:], s.Key) == len(f.key)
-	return err
+	if copy(f.key[:], s.Key) < len(f.key) {
+		return fmt.Errorf("the holder is refused: %w", appdata.ErrTooOld)
+	}
+	return nil
 }
 
 // checked refuses a listing that is not a tree of data.

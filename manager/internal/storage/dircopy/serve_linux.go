@@ -232,7 +232,7 @@ func (s Source) listFiles(t *talk, root dir, q question, add func(entry) error) 
 	return walk(root, skipping(s.Except), func(f found) error {
 		f.traits |= mapped.doubts(f, began)
 		young := f.ctime > began.UnixNano()-int64(youngAge)
-		isPatched := q.Patches && f.mayBePatched() // the sums of its blocks say the same, and more
+		isPatched := f.mayBePatched() // the sums of its blocks say the same, and more
 		switch {
 		case isPatched && (young && mayMissWrites && forYoung.spend(f.data()) || forAll.spend(f.data())):
 			f.traits |= restless

@@ -153,7 +153,7 @@ func (f *fetch) writeOrders(orders map[route]*order, projects *mirror) error {
 			return err
 		}
 		fromShadow := e.theirs.is(shadowed) && f.isInstant
-		if f.mayPatch && e.isWorthPatching(f.ledger[e.path] != nil) {
+		if e.isWorthPatching(f.ledger[e.path] != nil) {
 			how, err := f.patch(e, projects)
 			if err != nil {
 				return about(e.path, err)

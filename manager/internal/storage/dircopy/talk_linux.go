@@ -36,7 +36,7 @@ type question struct {
 	Sources int  `json:"sources"`
 	Last    bool `json:"last"`
 	Instant bool `json:"instant,omitempty"` // the list of the instant, or rsync on its shadow
-	Patches bool `json:"patches,omitempty"` // the standby knows patchFrame
+	Patches bool `json:"patches,omitempty"` // always true; without it, a holder of 0.7.0 reads each young file for its sum
 	known        // only for a list
 }
 
@@ -44,7 +44,7 @@ type summary struct {
 	Stirred bool   `json:"stirred"`         // see walk
 	TopTime int64  `json:"top_time"`        // the mtime of the top directory
 	Moved   string `json:"moved,omitempty"` // a file of a checkFrame that has changed since the instant
-	Key     []byte `json:"key,omitempty"`   // for the sums of blocks. A holder of 0.6.0 has none, and knows no patchFrame
+	Key     []byte `json:"key,omitempty"`   // for the sums of blocks
 }
 
 var errBadFrame = errors.New("the other node has sent something unexpected")

@@ -1,7 +1,7 @@
 # The commands for work on regent. .ci/run uses them, too. "make help" lists each target that has a remark after two #.
 
 .DEFAULT_GOAL := build
-.PHONY: help vuln build package install packer installation copies recipes rsyncs compose-5 compose-containerd demo demo-fast compile-tests test test-packages test-stories system privileged as-user external oldest-server newest-servers voter-server screens pictures freeze scripted-night upgrade upgrade-last long race lint model sim sim-large teeth conformance fuzz bench bench-run bench-units bench-copies bench-quick chaos chaos-short chaos-address chaos-leases chaos-pauses chaos-jobs chaos-run examples soak soak-calm vm night clean
+.PHONY: help check check-lint check-tests vuln build package install packer installation copies recipes rsyncs compose-5 compose-containerd demo demo-fast compile-tests test test-packages test-stories system privileged as-user external oldest-server newest-servers voter-server screens pictures freeze scripted-night upgrade upgrade-last long race lint model sim sim-large teeth conformance fuzz bench bench-run bench-units bench-copies bench-quick chaos chaos-short chaos-address chaos-leases chaos-pauses chaos-jobs chaos-run examples soak soak-calm vm night clean
 
 # The version is in cmd/regent/version.go. Go adds the commit. If git refuses to read this
 # directory, that step would fail the build. BUILDVCS then turns it off.
@@ -12,7 +12,7 @@ BUILDVCS := $(if $(shell git rev-parse HEAD 2>/dev/null),auto,false)
 # clone.
 export GOFLAGS := -trimpath $(shell go env GOFLAGS 2>/dev/null)
 
-DAILY = build test lint system demo
+DAILY = build test check lint demo
 # $(call REMARKS,PATTERN) prints the targets whose names match, with their remarks.
 REMARKS = sed -n "s/^\($(1)\):[^\#]*\#\# /\1|/p" Makefile | awk -F'|' '{ printf "  %-19s %s\n", $$1, $$2 }'
 help: ## this list
@@ -73,10 +73,11 @@ GOTEST = go test $(FLAGS_OF_TESTS)
 # $(call GATE,PACKAGES) runs tests of whole systems. With AGAIN=0 it repeats none.
 GATE   = tests/gate/run '$(1)' -vet=off -timeout $(if $(SLOW),60m,30m) $(TESTFLAGS)
 
-# CI runs no test twice. "make test RECORD=/FILE" writes the results of its packages to a file. With EXCEPT=/FILE, the targets
-# system, privileged and test-packages leave out the tests that are finished there. tests/gate/rest has the rules.
+# With RECORD=/FILE, a target writes the results of its tests to that file, for tests/gate/skips. With EXCEPT=/FILE, the targets
+# system, privileged and test-packages leave out the tests that are finished in such a file. tests/gate/rest has the rules.
 GOTESTSUM = go -C tests/internal/tools tool -n gotestsum
-RECORDING = "$$($(GOTESTSUM))" --format=pkgname --format-hide-empty-pkg --hide-summary=skipped --jsonfile='$(RECORD)' --
+# $(call RECORDING,SUFFIX) stands for "go test".
+RECORDING = $(if $(RECORD),"$$($(GOTESTSUM))" --format=pkgname --format-hide-empty-pkg --hide-summary=skipped --jsonfile='$(RECORD)$(1)' --,go test)
 REST      = $(if $(EXCEPT),-exec="'$(CURDIR)/tests/gate/rest' '$(EXCEPT)' $(RESTFLAGS)")
 
 # Fills Go's cache with the tests and the program that records them. It links no test.
@@ -89,13 +90,29 @@ test: ## run this after each change; needs only Go, and takes two to three minut
 
 # Most of these tests have small heaps, so Go would collect garbage all the time.
 test-packages:
-	@GOGC=400 TEST_LEFT_TO_SYSTEM='$(MIXED)' $(if $(RECORD),$(RECORDING),go test) $(FLAGS_OF_TESTS) $(REST) -p 4 -parallel 4 $(PACKAGES)
+	@GOGC=400 TEST_LEFT_TO_SYSTEM='$(MIXED)' $(call RECORDING) $(FLAGS_OF_TESTS) $(REST) -p 4 -parallel 4 $(PACKAGES)
 
 test-stories:
-	@$(GOTEST) -parallel 2 -run '^($(STORIES))$$' ./tests/integration
+	@$(call RECORDING,.stories) $(FLAGS_OF_TESTS) -parallel 2 -run '^($(STORIES))$$' ./tests/integration
 
-system: ## the tests of whole systems that "make test" leaves out; downloads gotestsum and the nats CLI
-	@$(call GATE,$(SYSTEM) $(MIXED)) $(REST) -p 2 -parallel 5 -skip '^($(STORIES))$$'
+# The linter gets the time in which the clusters wait.
+CHECK = $(CURDIR)/bin/check
+check: ## run this before a pull request: lint, test and system; needs no root, and takes under ten minutes
+	@rm -rf '$(CHECK)' && mkdir -p '$(CHECK)'
+	@$(MAKE) --no-print-directory -j2 check-lint check-tests
+	@printf '\nAll that has run has passed. So many tests were left out, for these reasons:\n'
+	@go run ./tests/gate/skips '$(CHECK)'/*
+	@printf '\nThese suites have not run. Most of them need root:\n'
+	@echo '  CI runs demo, privileged, screens, upgrade-last, chaos-short, installation and race.'
+	@echo '  "make night" runs all others that "make help" lists, and the slow tests.'
+check-lint:
+	@nice -n 19 env MAKEFLAGS= $(MAKE) -s lint
+check-tests:
+	@env MAKEFLAGS= $(MAKE) -s test RECORD='$(CHECK)/test'
+	@env MAKEFLAGS= $(MAKE) -s system RECORD='$(CHECK)/system' EXCEPT='$(CHECK)/test'
+
+system: ## real nodes that are killed, frozen and cut off; SLOW=1 adds the rare cases; downloads gotestsum and the nats CLI
+	@$(call GATE,$(SYSTEM) $(MIXED)) $(SHORT) $(REST) -p 2 -parallel 5 -skip '^($(STORIES))$$'
 
 # The tests of cgroups, addresses, mounts and other users skip themselves unless they run as root.
 # The packages in MIXED are left to "make system".
@@ -106,9 +123,9 @@ privileged: ## the part of "make test" that is different for root
 external: ## a part of "make system": external NATS, other voters, new cookies
 	$(call GATE,./tests/external) -parallel 6
 
-as-user: ## "make test" and "make system" without the slow tests, as a user who is not root
+as-user: ## "make check" as a user who is not root
 	go -C tests/internal/tools mod download
-	.ci/as-user make test system TESTFLAGS=-short AGAIN=$(AGAIN)
+	.ci/as-user make check AGAIN=$(AGAIN)
 
 # The oldest server that regent accepts, and the last patch of each minor version that go.mod's Go can build.
 NATS_OLDEST = 2.12.0
@@ -346,7 +363,8 @@ bin/debian-%:
 	$(call DEBIAN,$(MACHINE_PACKAGES))
 bin/recipes-%:
 	$(call DEBIAN,$(MACHINE_PACKAGES) $(RECIPE_SERVERS) $(RECIPE_CLIENTS))
-DEBIAN = rm -rf $@.part && mkdir -p bin && mmdebstrap --variant=important --include='$(1)' $* $@.part http://deb.debian.org/debian && mv $@.part $@
+# The scripts of the packages get their own processes and host name, so that they can't signal or rename this machine.
+DEBIAN = rm -rf $@.part && mkdir -p bin && unshare --pid --fork --mount-proc --uts --ipc mmdebstrap --variant=important --include='$(1)' $* $@.part http://deb.debian.org/debian && mv $@.part $@
 
 compose-5: package $(COMPOSE_5) ## the tests of the key compose, with version 5 of compose
 	$(COMPOSE_TESTS)

@@ -15,6 +15,7 @@ import (
 	"github.com/regent/regent/policy/applying/program"
 	"github.com/regent/regent/policy/explain"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/tests/kit/scope"
 	"github.com/regent/regent/tests/kit/wait"
 )
 
@@ -172,8 +173,6 @@ func TestADeploymentTurnsAFunctionIntoAJobAndBack(t *testing.T) {
 }
 
 func skipIfShort(t *testing.T) {
-	if testing.Short() {
-		t.Skip("restarts many nodes")
-	}
+	scope.Slow(t)
 	t.Parallel()
 }

@@ -33,7 +33,7 @@ func targetsInHelp(t *testing.T) (targets []string) {
 }
 
 func TestHelpListsTheDailyTargetsFirst(t *testing.T) {
-	want := []string{"build", "test", "lint", "system", "demo"}
+	want := []string{"build", "test", "check", "lint", "demo"}
 	for _, m := range regexp.MustCompile(`(?m)^([^\s:#]+):.*## `).FindAllStringSubmatch(read(t, "Makefile"), -1) {
 		if target := strings.Replace(m[1], "%", "SUITE", 1); !slices.Contains(want, target) {
 			want = append(want, target)

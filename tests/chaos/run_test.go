@@ -161,17 +161,13 @@ func (r *run) stays(d time.Duration) {
 	}
 }
 
-// lagMax is the timeout of one request to the store. If the test machine stalls
-// for longer, an app may move without failing the test.
+// lagMax is the timeout of one request to the store. A longer stall of the test machine is a fault of its own.
 var lagMax = lease.Request
 
 func (r *run) moved(format string, args ...any) {
 	what := fmt.Sprintf(format, args...)
-	if lag := r.lag.since(r.hitAt); lag > lagMax {
-		r.note("nothing should have moved, but %s; the machine stood still for %v", what, lag.Round(time.Millisecond))
-		return
-	}
-	r.fail("moved", "nothing should have moved, but %s", what)
+	lag := r.lag.since(r.hitAt).Round(time.Millisecond)
+	r.fail("moved", "nothing should have moved, but %s; the machine stood still for %v", what, lag)
 }
 
 func (r *run) fail(rule, format string, args ...any) {

@@ -41,7 +41,7 @@ func TestVerdicts(t *testing.T) {
 			dir := t.TempDir()
 			// "go test" links an empty package for each try, and -exec runs the cases in its place.
 			cmd := exec.Command("./run", "./testdata/empty", "-vet=off", "-run=^Test"+c.tests+"$", `-exec=sh -c 'shift; exec "$0" "$@"' `+cases)
-			cmd.Env = append(os.Environ(), "TRIES="+dir, "AGAIN="+c.again, "REPEATED=")
+			cmd.Env = append(os.Environ(), "TRIES="+dir, "AGAIN="+c.again, "REPEATED=", "RECORD=")
 			out, err := cmd.CombinedOutput()
 			shown := strings.NewReplacer("[running]", "[…]", "DATA RACE", "…", "VIOLATION", "…").Replace(string(out)) // or the gate around this test would see them
 			if (err == nil) != c.green {

@@ -7,8 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -355,7 +353,6 @@ distributed:
 	defer stop()
 	var wg sync.WaitGroup
 	var stoodStill time.Duration // the longest time without CPU for this process
-	others := shareOfOthers(t)
 	wg.Go(func() {
 		for flooded.Err() == nil {
 			begun := time.Now()
@@ -388,7 +385,6 @@ distributed:
 		}
 	})
 	wg.Wait()
-	taken := others()
 	var now manager.ClusterStatus
 	c.eventually("node1 answers as before", func() bool {
 		got, err := proc.Apply[node.Name](ctx, from, "node1@lxw", proc.FunctionNode, nil)
@@ -398,68 +394,15 @@ distributed:
 		now, err = c.Nodes["node2"].Status(ctx)
 		return err == nil && sessionOf(now, "node1@lxw") != ""
 	})
-	t.Logf("the machine stood still for %v at most; other programs had %.0f %% of it", stoodStill, 100*taken)
-	got, on := sessionOf(now, "node1@lxw"), c.j.running()
-	switch kept := got == session && slices.Equal(on, []string{"node1"}) && len(c.j.of("myapp")) == 1; {
-	case !kept && (stoodStill > stillMax || taken > takenMax):
-		t.Logf("SKIPPED in part: node1 had session %q and has %q, the app runs on %v; but the machine was not there for it", session, got, on)
-	case !kept:
-		t.Errorf("node1 had session %q and has %q; the app runs on %v, after %d events", session, got, on, len(c.j.of("myapp")))
+	if got := sessionOf(now, "node1@lxw"); got != session {
+		t.Errorf("node1 had session %q, and has %q. This process stood still for at most %v", session, got, stoodStill)
+	}
+	if on, events := c.j.running(), len(c.j.of("myapp")); !slices.Equal(on, []string{"node1"}) || events != 1 {
+		t.Errorf("the app runs on %v, after %d events", on, events)
 	}
 	if stats := c.Nodes["node1"].Processes().Stats(); stats.Unreadable+stats.Stale == 0 || stats.Dropped == 0 {
 		t.Errorf("nothing was counted: %+v", stats)
 	}
-}
-
-// stillMax is the longest acceptable stall of the test machine. After a longer
-// stall, a lost lease does not fail the test. Stalls of a few hundredths of a
-// second are normal during the flood.
-const stillMax = 100 * time.Millisecond
-
-// takenMax is the share of CPU time that other programs may use during the
-// flood.
-const takenMax = 0.15
-
-// shareOfOthers measures which part of the CPU time other programs use until the returned function
-// is called. Without /proc/stat it returns 0.
-func shareOfOthers(t *testing.T) func() float64 {
-	t.Helper()
-	look := func() (all, busy, own float64) { // in ticks
-		text, err := os.ReadFile("/proc/stat")
-		self, selfErr := os.ReadFile("/proc/self/stat")
-		if err != nil || selfErr != nil {
-			return 0, 0, 0
-		}
-		line, _, _ := strings.Cut(string(text), "\n")
-		for i, ticks := range numbers(t, strings.Fields(line)[1:9]) { // the columns are: user nice system idle iowait irq softirq steal
-			if all += ticks; i != 3 && i != 4 {
-				busy += ticks
-			}
-		}
-		_, line, _ = strings.Cut(string(self), ") ") // after the program name
-		used := numbers(t, strings.Fields(line)[11:13])
-		return all, busy, used[0] + used[1]
-	}
-	all, busy, own := look()
-	return func() float64 {
-		a, b, o := look()
-		if a == all {
-			return 0
-		}
-		return max(0, (b-busy-(o-own))/(a-all))
-	}
-}
-
-func numbers(t *testing.T, words []string) (all []float64) {
-	t.Helper()
-	for _, w := range words {
-		n, err := strconv.ParseFloat(w, 64)
-		if err != nil {
-			t.Fatal(err)
-		}
-		all = append(all, n)
-	}
-	return all
 }
 
 // slow is a process that never reads its mailbox.

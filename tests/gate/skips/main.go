@@ -1,0 +1,60 @@
+// Command skips names the tests that have not run to their end in any of some records of "go test -json".
+//
+//	skips [-allowed FILE] RECORD…
+//
+// Alone, it counts them by their reasons. With -allowed, it fails unless that list excuses each of them.
+package main
+
+import (
+	"flag"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"slices"
+)
+
+func main() {
+	list := flag.String("allowed", "", "the list of the skips that are no failure")
+	flag.Parse()
+	if err := run(os.Stdout, *list, flag.Args()); err != nil {
+		fmt.Fprintln(os.Stderr, "skips:", err)
+		os.Exit(1)
+	}
+}
+
+func run(out io.Writer, list string, records []string) error {
+	skips, err := readSkips(records)
+	if err != nil {
+		return err
+	}
+	if list == "" {
+		printReasons(out, skips)
+		return nil
+	}
+	allowed, err := readAllowed(list)
+	if err != nil {
+		return err
+	}
+	refused := slices.DeleteFunc(skips, allowed.has)
+	for _, s := range refused {
+		fmt.Fprintln(out, "SKIPPED:", s)
+	}
+	if len(refused) > 0 {
+		return fmt.Errorf("%d tests have skipped themselves. Give this machine what they need, or add them to %s", len(refused), list)
+	}
+	return nil
+}
+
+// printReasons begins with the most frequent one.
+func printReasons(out io.Writer, skips []skip) {
+	counts := map[string]int{}
+	for _, s := range skips {
+		counts[s.reason]++
+	}
+	reasons := slices.Sorted(maps.Keys(counts))
+	slices.SortStableFunc(reasons, func(a, b string) int { return counts[b] - counts[a] })
+	for _, reason := range reasons {
+		fmt.Fprintf(out, "%5d  %s\n", counts[reason], reason)
+	}
+}

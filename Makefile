@@ -319,7 +319,7 @@ examples: ## redis and a floating address on three hosts, with faults; needs roo
 	go test ./tests/chaos -run '^TestExample' -count=1 -parallel 3 -timeout 10m -examples $(TESTFLAGS)
 
 # Needs root, a clone with the whole history, and Debian's systemd, sudo, curl, rpm, iproute2, nftables, busybox, python3,
-# nginx, postgresql, rsync, xfsprogs, needrestart, dbus and docker.io, and compose 2: see docs/dev/testing.md. SLOW=1 adds rare faults, and needs podman, runc, bind9 and bind9-dnsutils.
+# nginx, postgresql, rsync, xfsprogs, needrestart, dbus and docker.io, and compose 2: see docs/dev/testing.md. SLOW=1 adds rare faults, and needs podman, runc, bind9, bind9-dnsutils and python3-psycopg2.
 installation: package ## the packages on machines with systemd: the guide, units, and the examples for "regent run"; needs root
 	$(call GATE,./tests/install) -parallel 4 $(SHORT) -args -install
 

@@ -5,14 +5,11 @@ package install
 import (
 	"strings"
 	"testing"
-
-	"github.com/regent/regent/tests/internal/rig"
 )
 
 // TestRestoreOfTheNightlyBackup follows docs/jobs.md, for the site of docs/data.md. All copies are lost,
 // and the operator forgets "regent accept" at first.
 func TestRestoreOfTheNightlyBackup(t *testing.T) {
-	rig.Slow(t)
 	t.Parallel()
 	a, b, c, hub := boot(t, "a"), boot(t, "b"), boot(t, "c"), boot(t, "hub")
 	connect(t, hub, a, b, c)

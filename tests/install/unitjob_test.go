@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-
-	"github.com/regent/regent/tests/internal/rig"
 )
 
 // TestUnitsAsJobs has Debian's dpkg-db-backup with its timer, and a unit whose timer elapses five times a second.
@@ -81,7 +79,6 @@ func TestUnitsAsJobs(t *testing.T) {
 
 // TestRunsThatLogIn has scripts that change their user, which makes logind move their processes.
 func TestRunsThatLogIn(t *testing.T) {
-	rig.Slow(t)
 	t.Parallel()
 	const rarely = "schedule: {cron: '0 0 29 2 *', timeout: 10s}"
 	m := alone(t, "script: {command: [sh, /run/work], stop: {timeout: 2s}, "+rarely+"}\nunit: {unit: work.service, "+rarely+"}",

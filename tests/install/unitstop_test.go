@@ -5,8 +5,6 @@ package install
 import (
 	"strings"
 	"testing"
-
-	"github.com/regent/regent/tests/internal/rig"
 )
 
 // saver is a unit that needs longer than the default stop.timeout to save its data, and then adds a line to /tmp/saved.
@@ -86,7 +84,6 @@ func TestKillsInStopsAreNamed(t *testing.T) {
 
 // The node looks at a stopped unit every 10 s.
 func TestNodeCancelsNoSkippedStart(t *testing.T) {
-	rig.Slow(t)
 	t.Parallel()
 	m := alone(t, "db: {unit: db.service}", "db.service\n[Unit]\nStartLimitIntervalSec=0\n"+sleeper+"ExecCondition=/bin/sleep 0.3")
 	m.asRoot(t, "systemctl start regent")

@@ -174,10 +174,10 @@ func (c *cluster) leaveRsyncRecipe(t *testing.T, files *uploader, owner *machine
 	}
 	servesAllOn("the upgrade", owner)
 	followNextBlock() // the end of the pause
-	c.awaitCalm(t)
 	servesAllOn("the end of the pause", owner)
 
 	followNextBlock() // the removal of the copy job
+	c.awaitCalm(t)
 	owner.asRoot(t, "cd "+uploadsDir+"; echo new >index.html; rm deleted.html")
 	c.a.run(t, "sed -i 's/takeover: never/copy_every: 5s/' cluster.yaml")
 	process := owner.run(t, "cat /run/nginx.pid")

@@ -1,7 +1,7 @@
 # The commands for work on regent. .ci/run uses them, too. "make help" lists each target that has a remark after two #.
 
 .DEFAULT_GOAL := build
-.PHONY: help check check-lint check-tests vuln build package install packer installation copies recipes rsyncs compose-5 compose-containerd demo demo-fast compile-tests test test-packages test-stories system privileged as-user external oldest-server newest-servers voter-server screens pictures freeze scripted-night upgrade upgrade-last long race lint model sim sim-large teeth conformance fuzz bench bench-run bench-units bench-copies bench-quick chaos chaos-short chaos-address chaos-leases chaos-pauses chaos-jobs chaos-run examples soak soak-calm vm night clean
+.PHONY: help check check-lint check-tests portable vuln build package install packer installation copies recipes rsyncs compose-5 compose-containerd demo demo-fast compile-tests test test-packages test-stories system privileged as-user external oldest-server newest-servers voter-server screens pictures freeze scripted-night upgrade upgrade-last long race lint model sim sim-large teeth conformance fuzz bench bench-run bench-units bench-copies bench-quick chaos chaos-short chaos-address chaos-leases chaos-pauses chaos-jobs chaos-run examples soak soak-calm vm night clean
 
 # The version is in cmd/regent/version.go. Go adds the commit. If git refuses to read this
 # directory, that step would fail the build. BUILDVCS then turns it off.
@@ -97,16 +97,16 @@ test-stories:
 
 # The linter gets the time in which the clusters wait.
 CHECK = $(CURDIR)/bin/check
-check: ## run this before a pull request: lint, test and system; needs no root, and takes under ten minutes
+check: ## run this before a pull request: lint, portable, test and system; needs no root, and takes under ten minutes
 	@rm -rf '$(CHECK)' && mkdir -p '$(CHECK)'
 	@$(MAKE) --no-print-directory -j2 check-lint check-tests
 	@printf '\nAll that has run has passed. So many tests were left out, for these reasons:\n'
 	@go run ./tests/gate/skips '$(CHECK)'/*
 	@printf '\nThese suites have not run. Most of them need root:\n'
-	@echo '  CI runs demo, privileged, screens, upgrade-last, chaos-short, installation and race.'
+	@echo '  CI runs demo, privileged, upgrade-last, chaos-short and installation.'
 	@echo '  "make night" runs all others that "make help" lists, and the slow tests.'
 check-lint:
-	@nice -n 19 env MAKEFLAGS= $(MAKE) -s lint
+	@nice -n 19 env MAKEFLAGS= $(MAKE) -s lint portable
 check-tests:
 	@env MAKEFLAGS= $(MAKE) -s test RECORD='$(CHECK)/test'
 	@env MAKEFLAGS= $(MAKE) -s system RECORD='$(CHECK)/system' EXCEPT='$(CHECK)/test'
@@ -116,7 +116,7 @@ system: ## real nodes that are killed, frozen and cut off; SLOW=1 adds the rare 
 
 # The tests of cgroups, addresses, mounts and other users skip themselves unless they run as root.
 # The packages in MIXED are left to "make system".
-PRIVILEGED = ./bus/cred ./cmd/regent/internal/nodefile ./internal/host/... ./manager/local/... ./manager/internal/... ./manager/singleton/foreground
+PRIVILEGED = ./bus/cred ./cmd/regent/internal/nodefile ./internal/host/... ./manager/local/... ./manager/internal/... ./manager/singleton/foreground ./tests/internal/rig
 privileged: ## the part of "make test" that is different for root
 	@$(MAKE) --no-print-directory test RESTFLAGS=-imports ONLY='$(filter-out $(shell go list $(MIXED)),$(shell go list $(PRIVILEGED)))'
 
@@ -172,7 +172,7 @@ upgrade: ## the data of each release, and upgrades of running clusters
 	$(call GATE,$(RELEASES)) -p 2 -parallel 4
 
 upgrade-last: ## the same, only for the releases that can run beside this version
-	TEST_LAST_RELEASE=1 $(call GATE,./tests/upgrade) -parallel 4
+	TEST_LAST_RELEASE=1 $(call GATE,./tests/upgrade) $(SHORT) -parallel 4
 
 # Each of these tests takes a minute. Run nothing else on the machine in that time.
 long: ## wrong dates, attacks with messages, every change of the voters, long waits of regent run, and upgrades with the default lease
@@ -199,16 +199,18 @@ GOFILES = $(shell git ls-files --cached --others --exclude-standard '*.go' 2>/de
 # tests/bench/clientgo is left out: its one file would compile the client of Kubernetes.
 OTHER_MODULES = packaging tests/internal/tools
 
-# vet needs only the types of the compiled packages, so the compiler does not optimize them for other systems.
-CROSSVET = go vet -gcflags='all=-N -l -dwarf=false'
-lint: ## formatting, vet on three systems, staticcheck, modern Go
+lint: ## formatting, vet, staticcheck, modern Go
 	@out="$$(gofmt -l $(GOFILES))"; if [ -n "$$out" ]; then echo "gofmt: $$out"; exit 1; fi
 	go vet -tags screens ./...
-	GOOS=windows $(CROSSVET) ./...
-	GOOS=darwin $(CROSSVET) ./internal/host/... ./manager/local/... ./manager/internal/app/osproc ./manager/internal/fence/warden ./manager/singleton/foreground # the rest is that of Linux or of Windows
 	staticcheck="$$(go -C tests/internal/tools tool -n staticcheck)" && "$$staticcheck" -tags screens ./... && \
 	for module in $(OTHER_MODULES); do (cd $$module && go vet ./... && "$$staticcheck" ./...) || exit 1; done
 	@out="$$(go fix -diff ./... 2>&1)"; if [ -n "$$out" ]; then echo "$$out"; exit 1; fi
+
+# vet needs only the types of the compiled packages, so the compiler does not optimize them for other systems.
+CROSSVET = go vet -gcflags='all=-N -l -dwarf=false'
+portable: ## vet for Windows and macOS
+	GOOS=windows $(CROSSVET) ./...
+	GOOS=darwin $(CROSSVET) ./internal/host/... ./manager/local/... ./manager/internal/app/osproc ./manager/internal/fence/warden ./manager/singleton/foreground # the rest is that of Linux or of Windows
 
 # Needs Go's database of vulnerabilities, from the Internet. For a copy of it: make vuln VULNFLAGS='-db file:///PATH'
 vuln: ## govulncheck: fails if regent calls code with a known vulnerability
@@ -398,7 +400,7 @@ chaos-run: ## ten candidates of regent run with random faults; a failure prints 
 # The suites that only compute use the time in which the others wait. Two suites with clusters must not run side by side:
 # they miss their time limits. The suites that measure come first, so that their verdict is early. fuzz is last, because it can use all cores.
 NIGHT_WAITING   = soak chaos-jobs chaos-run soak-calm chaos-address conformance scripted-night examples screens installation copies recipes rsyncs compose-5 compose-containerd oldest-server newest-servers upgrade test system race as-user demo
-NIGHT_COMPUTING = teeth sim model lint fuzz
+NIGHT_COMPUTING = teeth sim model lint portable fuzz
 NIGHT_ALONE     = chaos vm long bench-quick sim-large
 IN_TURN = env MAKEFLAGS= $(MAKE) -s $(1:%=night-%)
 night: build ## all suites except bench and vuln; needs root, takes hours, and logs to bin/night

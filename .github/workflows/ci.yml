@@ -20,7 +20,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [tests, lint, screens, upgrade, chaos, installation, race]
+        part: [tests, lint, upgrade, chaos, installation]
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:

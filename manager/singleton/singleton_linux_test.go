@@ -97,10 +97,11 @@ func (c *child) prints(want string) {
 	}
 }
 
-// ended reports whether the child has ended. Until Wait, it is then a zombie.
+// ended reports whether the process that runs main has ended. Process 1 of its namespace follows it a moment later.
 func (c *child) ended() bool {
-	stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", c.Process.Pid))
-	return strings.Contains(string(stat), ") Z ")
+	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", c.program))
+	isReaped := errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ESRCH)
+	return isReaped || strings.Contains(string(stat), ") Z ")
 }
 
 func TestProcessIsGoneBeforeAStandbyStarts(t *testing.T) {

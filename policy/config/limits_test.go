@@ -57,9 +57,6 @@ func loadWithin(t *testing.T, src string) (*Config, error) {
 func slow(t *testing.T) {
 	t.Helper()
 	if testing.Short() {
-		t.Skip("SKIPPED: large inputs take minutes with the race detector")
-	}
-	if testing.Short() {
 		t.Skip("SKIPPED: slow: make test SLOW=1")
 	}
 }

@@ -70,7 +70,7 @@ func TestWhatTheStatusSaysAboutCopies(t *testing.T) {
 		{"files aside, and no key", func(web *status.App, b *status.Candidate) {
 			web.Candidates[0].Copy.Every, web.Candidates[2].Copy.Every = 0, 0
 			b.Copy = appdata.CopyReport{Aside: "/srv/aside", AsideCount: 2}
-		}, trouble.SetAside, "in /srv/aside"},
+		}, trouble.SetAside, "run: regent aside"},
 	} {
 		d, web, b := copiedCluster()
 		test.change(web, b)

@@ -37,7 +37,6 @@ func TestFailoverOnOneExternalServer(t *testing.T) {
 // the servers restart one by one, then all at once. The default lease of twenty seconds outlasts
 // the restarts, so no app may move.
 func TestServerRestartsMoveNoApp(t *testing.T) {
-	rig.Slow(t)
 	t.Parallel()
 	servers := rig.StartServers(t, "")
 	r := newRun(t, rig.URLs(servers))

@@ -85,7 +85,6 @@ func (p *pager) gets(t *testing.T, want ...string) {
 }
 
 func TestNotify(t *testing.T) {
-	rig.Slow(t)
 	t.Parallel()
 	s, p := newShop(t).open(), &pager{}
 	hook := httptest.NewServer(p)

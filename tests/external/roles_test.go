@@ -88,7 +88,6 @@ func TestRolesTable(t *testing.T) {
 // also be unable to use a reply subject to reach a subject that is forbidden to
 // the role.
 func TestRolesAreEnforced(t *testing.T) {
-	rig.Slow(t)
 	t.Parallel()
 	w, s := withRoles(t, rig.JetStream)
 	w.must("cookie", "creds", "--dir", "nodes", "--server", s.URL(""))

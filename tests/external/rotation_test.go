@@ -39,7 +39,6 @@ var (
 // If a node has no new cookie, the rotation stops at that step. A node that was
 // left out is refused when it returns.
 func TestCookieRotation(t *testing.T) {
-	rig.Slow(t)
 	t.Parallel()
 	four := append(slices.Clone(three), "node4")
 	v := newVoters(t, four...)

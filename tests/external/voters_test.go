@@ -166,7 +166,6 @@ func TestBackupMovesClusterToExternalNATS(t *testing.T) {
 // and an empty disk takes its place. No other node restarts and no app stops. Then the voter moves
 // to another address, and the other nodes restart one after the other.
 func TestReplacingAVoterStopsNoApp(t *testing.T) {
-	rig.Slow(t)
 	t.Parallel()
 	v := newVoters(t, three...)
 	v.configure(three...)

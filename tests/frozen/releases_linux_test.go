@@ -19,12 +19,12 @@ func TestListsKeepTheNamesOfEachRelease(t *testing.T) {
 			}
 			for _, list := range lists {
 				file := filepath.Base(list)
-				released, present := lines(t, list), lines(t, file)
+				released, present := lines(t, list), append(lines(t, file), retired...)
 				if r.Name == "0.1.0" && file == "json.txt" {
 					released, present = tags(released), tags(present)
 				}
 				for _, name := range released {
-					if !slices.Contains(present, name) && !slices.Contains(retired, name) {
+					if !slices.Contains(present, name) {
 						t.Errorf("%s has lost %q. Users of %s rely on it", file, name, r.Name)
 					}
 				}

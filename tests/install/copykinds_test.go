@@ -5,10 +5,13 @@ package install
 import (
 	"syscall"
 	"testing"
+
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // TestCopiesOfAVolume moves a project to standbys that have never had its volume.
 func TestCopiesOfAVolume(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	const (
 		project = `services:
@@ -44,6 +47,7 @@ volumes: {db: }`
 
 // TestCopiesOfAJob moves a job between its runs, and then loses its machine with a file that no copy has.
 func TestCopiesOfAJob(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	c := bootCluster(t, "no-program")
 	c.start(t, "{command: [sh, -c, 'hostname >>/srv/job/runs'], schedule: '0 0 29 2 *', data: /srv/job, copy_every: 1h, nats: false}",

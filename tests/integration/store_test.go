@@ -20,7 +20,6 @@ import (
 // it starts again. The app must stay on its node with the same epoch. The damaged voter must
 // rejoin. If its server can't start, the test deletes its store first, as docs/operations.md says.
 func TestVoterWithDamagedStoreRejoins(t *testing.T) {
-	rig.Slow(t)
 	t.Parallel()
 	m := newHost(t)
 	clients := m.Configure("three.yaml", threeOnes+sleeper, three...)

@@ -376,7 +376,6 @@ func (g *guarded) armed(node string) {
 // TestAppDiesIfNodeAndWardenBothFail: node and warden are both killed or both stopped. The whole
 // app must be gone before another node starts it.
 func TestAppDiesIfNodeAndWardenBothFail(t *testing.T) {
-	rig.Slow(t)
 	t.Parallel()
 	for _, sig := range []syscall.Signal{syscall.SIGKILL, syscall.SIGSTOP} {
 		t.Run(sig.String(), func(t *testing.T) {
@@ -480,7 +479,6 @@ func (g *guarded) waiting(node int) (pids []int) {
 // TestWardenKillsAppWithoutNetwork: a warden that can't reach the cluster must still kill the app.
 // The other nodes wait for the end of the lease.
 func TestWardenKillsAppWithoutNetwork(t *testing.T) {
-	rig.Slow(t)
 	t.Parallel()
 	g := newGuarded(t, rig.ShortLease)
 	old := g.runsOn("node1@lxw")

@@ -147,7 +147,7 @@ func TestPriorityThenAge(t *testing.T) {
 
 func TestStartAndFailoverAreQuick(t *testing.T) {
 	if !*long {
-		t.Skip("needs -long and a quiet machine")
+		t.Skip("SKIPPED: needs a quiet machine: make long")
 	}
 	w := newWorld(t)
 	w.must(w.run + "-- true") // now the bucket is older than a lease

@@ -21,7 +21,6 @@ import (
 // cluster's account. A very long subject would close the connection between the
 // servers.
 func TestAppCanNotWriteToARoute(t *testing.T) {
-	rig.Slow(t)
 	t.Parallel()
 	c := startCluster(t)
 	const stop = `{"app":"myapp","all":true}`

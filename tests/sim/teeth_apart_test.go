@@ -16,7 +16,7 @@ var apartTeeth = []tooth{
 	}},
 	{name: "apart: a stop reaches all later members", by: "N2", also: "I5|I6|why|N5", apart: true, edits: []edit{
 		{inMachine + "apart.go", "\tif a.knowsNeeds() {", "\tif false {"},
-		{inMachine + "apart.go", "len(group) <= 1+len(m.dependants(a)) || ", ""},
+		{inMachine + "apart.go", "return len(group) > 1+len(m.dependants(a))", "return true"},
 	}},
 	{name: "apart: the group keeps moving after a crash loop", by: "N4", apart: true, edits: []edit{
 		{inMachine + "apart.go", "m.haltsAfter(a, e) || !m.hasUntriedNode(a)", "m.haltsAfter(a, e)"},

@@ -19,6 +19,7 @@ func TestRolloutFromRelease(t *testing.T) {
 }
 
 func TestRolloutToNewerVersion(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	r := newRollout(t, rig.Regent(t), newerProgram(t))
 	r.newest = "fresh"

@@ -73,16 +73,28 @@ func TestADirectoryThatTheNodeCannotWriteIsKnownBeforehand(t *testing.T) {
 	})
 }
 
-func TestTheDirectoryBelowAVanishedMountGetsNoStamp(t *testing.T) {
-	other, err := os.MkdirTemp("/dev/shm", "stamps")
+// dirOnOtherFileSystem tries two places, because t.TempDir may be in either one.
+func dirOnOtherFileSystem(t *testing.T) string {
+	t.Helper()
+	own, err := os.Stat(t.TempDir())
 	if err != nil {
-		t.Skip("needs a second file system")
+		t.Fatal(err)
 	}
-	defer func() { _ = os.RemoveAll(other) }()
-	first, _ := os.Stat(t.TempDir())
-	if second, _ := os.Stat(other); deviceOf(first) == deviceOf(second) {
-		t.Skip("needs a second file system")
+	for _, parent := range []string{"/dev/shm", "/var/tmp"} {
+		if info, err := os.Stat(parent); err != nil || deviceOf(info) == deviceOf(own) {
+			continue
+		}
+		if dir, err := os.MkdirTemp(parent, "stamps"); err == nil {
+			t.Cleanup(func() { _ = os.RemoveAll(dir) })
+			return dir
+		}
 	}
+	t.Skip("SKIPPED: needs a second file system")
+	return ""
+}
+
+func TestTheDirectoryBelowAVanishedMountGetsNoStamp(t *testing.T) {
+	other := dirOnOtherFileSystem(t)
 	inSite(t, func(t *testing.T, s *site) {
 		a := s.host("a@h")
 		a.start()

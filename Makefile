@@ -124,7 +124,7 @@ external: ## a part of "make system": external NATS, other voters, new cookies
 	$(call GATE,./tests/external) -parallel 6
 
 as-user: ## "make check" as a user who is not root
-	go -C tests/internal/tools mod download
+	for module in $(OTHER_MODULES); do go -C $$module mod download || exit 1; done
 	.ci/as-user make check AGAIN=$(AGAIN)
 
 # The oldest server that regent accepts, and the last patch of each minor version that go.mod's Go can build.

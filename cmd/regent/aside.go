@@ -109,11 +109,7 @@ func (c *client) listAsides(ctx context.Context, doc *status.Document) asideList
 			continue
 		}
 		list.Unknown = append(list.Unknown, n)
-		if service.Code(a.err) == service.CodeBadRequest {
-			warnf(c.command, "%s has an older regent, and can't list what it has set aside. Upgrade it", n)
-		} else {
-			warnf(c.command, "the list lacks what %s has set aside: %v", n, a.err)
-		}
+		warnf(c.command, "the list lacks what %s has set aside: %v", n, a.err)
 	}
 	return list
 }

@@ -182,7 +182,7 @@ const (
 	RefuseNoNode         RefusalKind = "unknown node"
 	RefuseNodeInUse      RefusalKind = "node in use"
 	RefuseShorter        RefusalKind = "another command lasts longer"
-	RefuseOlder          RefusalKind = "older node" // a node lacks the capability for the command
+	RefuseOlder          RefusalKind = "older node" // the lists that this node has do not allow the command yet
 	RefuseNoVerb         RefusalKind = "unknown verb"
 	RefuseGivenUp        RefusalKind = "given up" // not written in time, or the caller has gone
 )

@@ -94,6 +94,8 @@ func (k keeping) whyBehind(n node.Name) string {
 		return fmt.Sprintf("The copy of %s to %s waits, because dpkg or rpm is at work there. Try again when it has ended", a.App, n)
 	case theirs.Failure != "":
 		return fmt.Sprintf("The copy of %s to %s has failed: %s", a.App, n, theirs.Error)
+	case k.hasUnfitDataOn(n):
+		return fmt.Sprintf("%s can't use its data of a job of %s. See: regent status", n, k.head.App)
 	case theirs.Rests:
 		return fmt.Sprintf("The last copy of a move has failed lately. To try again, run: regent takeover %s --to %s", k.head.App, n)
 	}

@@ -84,12 +84,11 @@ func newAddressLab(t *testing.T, p plan, moreKeys, moreApps string) *addressLab 
 	return &addressLab{c, []*pinger{c.ping(t, "10.77.0.9"), c.ping(t, "fd77::9")}, func(m *member) { c.boot(m.host.i) }, c.calm}
 }
 
-// supervise restarts the nodes that a stall of the test machine has ended. Any other end without a fault fails the test.
+// supervise fails the test if a node has ended without a fault.
 func (l *addressLab) supervise() {
 	for _, m := range l.nodes[1:] {
 		if !m.running() && !m.away {
-			l.mustHaveStalled(m)
-			l.start(m)
+			l.t.Fatalf("the node on %s has ended without a fault: %v", m.host.name, m.cmd.ProcessState)
 		}
 	}
 }

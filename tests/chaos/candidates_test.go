@@ -33,9 +33,6 @@ const (
 
 	// candidateSlack is the time to reconnect to NATS, to skip standbys that don't answer, and to start the command.
 	candidateSlack = time.Second
-
-	// candidateStall is half the timeout of a request. If each process waits that long for a CPU, requests fail.
-	candidateStall = 200 * time.Millisecond
 )
 
 // TestCandidates runs "regent run" on ten hosts, with a stock NATS server on another host. Each round has up to
@@ -310,20 +307,17 @@ func (c *candidates) judge() {
 			c.t.Errorf("the epoch has not grown at %s: %v follows %v", clockText(in.Begin()), in, before)
 		}
 	}
-	const stalled = "late commands after a stall of the machine"
-	c.waits, c.counts[stalled] = nil, 0
+	c.waits = nil
 	for _, gap := range h.Gaps("job") {
 		begin := gap.After.Begin()
 		next, _ := slices.BinarySearch(c.faults, begin)
 		fault := c.faults[next-1]
 		const limit = candidateLease + candidateSlack
-		switch wait := begin.Sub(fault); {
-		case wait <= limit:
-			c.waits = append(c.waits, wait)
-		case c.lag.between(begin.Add(-limit), begin) >= candidateStall:
-			c.counts[stalled]++
-		default:
-			c.t.Errorf("%v began at %s, %v after the last fault", gap.After, clockText(begin), wait)
+		wait := begin.Sub(fault)
+		c.waits = append(c.waits, wait)
+		if wait > limit {
+			stall := c.lag.between(begin.Add(-limit), begin)
+			c.t.Errorf("%v began at %s, %v after the last fault; the machine stood still for %v", gap.After, clockText(begin), wait, stall)
 		}
 	}
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // lag measures stalls of the test machine: how late a thread gets CPU time, and how long the disk
-// needs to sync a small file. A lease that is lost during a stall is not regent's fault.
+// needs to sync a small file. A failure prints the longest one, because a stall can be its cause.
 type lag struct {
 	stop chan struct{}
 	done sync.WaitGroup
@@ -21,9 +21,8 @@ type lag struct {
 }
 
 type late struct {
-	at  trace.Instant // when the delay was over
-	by  time.Duration
-	cpu time.Duration // the part in which the thread waited for a processor
+	at trace.Instant // when the delay was over
+	by time.Duration
 }
 
 // The CPU is checked more often than the disk, because the CPU check is cheap.
@@ -57,7 +56,7 @@ func (l *lag) loop(pause time.Duration, work func() time.Duration) {
 			continue
 		}
 		l.mu.Lock()
-		l.all = append(l.all, late{trace.Now(), by, cpu})
+		l.all = append(l.all, late{trace.Now(), by})
 		l.mu.Unlock()
 	}
 }
@@ -91,36 +90,7 @@ func (l *lag) between(from, to trace.Instant) (worst time.Duration) {
 	return worst
 }
 
-// ofCPU returns the longest wait for a processor since an instant.
-func (l *lag) ofCPU(since trace.Instant) (worst time.Duration) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, one := range l.all {
-		if one.at >= since {
-			worst = max(worst, one.cpu)
-		}
-	}
-	return worst
-}
-
 func (l *lag) close() {
 	close(l.stop)
 	l.done.Wait()
-}
-
-// mustHaveStalled fails the test unless a stall of the test machine explains the end of a node. After a stall, the
-// warden or the kernel kills the node. So nothing excuses an exit code, such as that of a panic.
-func (c *cluster) mustHaveStalled(m *member) {
-	c.t.Helper()
-	how := m.cmd.ProcessState
-	if how.Exited() || c.lag == nil {
-		c.t.Fatalf("the node on %s has ended without a fault: %v", m.host.name, how)
-	}
-	syncOnce(filepath.Join(c.dir, "lag")) // a stall is recorded only when it ends
-	time.Sleep(time.Second)
-	stall := c.lag.since(m.died.Add(-c.lease.TTL))
-	if stall <= lagMax {
-		c.t.Fatalf("%s has ended without a fault (%v), and the machine stood still for only %v", m.name, how, stall)
-	}
-	c.t.Logf("%s has ended (%v), because the machine stood still for %v", m.name, how, stall)
 }

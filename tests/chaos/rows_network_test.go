@@ -28,7 +28,7 @@ func networkRows() []row {
 			r.strike(func(m *member) { r.must(r.net.cut(r.net.everybody(), []int{r.host()})) })
 			r.moves()
 			if !wait.Within(3*time.Second, func() bool { return r.current(r.old).End() != 0 }) { // the observer still reaches it
-				r.harmed("slow", "%s is still frozen beside its successor", r.old)
+				r.fail("slow", "%s is still frozen beside its successor", r.old)
 			}
 			r.heal()
 			r.rest()

@@ -237,23 +237,14 @@ func (r *run) endOfRest() {
 // kept demands that the instance from before the fault still runs.
 func (r *run) kept() {
 	if end := r.current(r.old).End(); end != 0 {
-		r.harmed("healthy apps killed", "%s was gone %v after the fault began", r.old, end.Sub(r.hitAt))
+		r.fail("healthy apps killed", "%s was gone %v after the fault began", r.old, end.Sub(r.hitAt))
 	}
 }
 
 func (r *run) noNodeEnded() {
 	r.revive()
 	if len(r.ended) > 0 {
-		r.harmed("exit", "these nodes have ended: %v", r.ended)
+		r.fail("exit", "these nodes have ended: %v", r.ended)
 	}
 	r.ended = nil
-}
-
-// harmed fails the row. A slow disk is no excuse. In CI, a machine that gives nobody a processor is one.
-func (r *run) harmed(rule, format string, args ...any) {
-	if lag := r.lag.ofCPU(r.hitAt); *suite == "short" && lag > lagMax {
-		r.note(format+", but no process ran for %v", append(args, lag.Round(time.Millisecond))...)
-		return
-	}
-	r.fail(rule, format, args...)
 }

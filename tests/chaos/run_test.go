@@ -161,9 +161,6 @@ func (r *run) stays(d time.Duration) {
 	}
 }
 
-// lagMax is the timeout of one request to the store. A longer stall of the test machine is a fault of its own.
-var lagMax = lease.Request
-
 func (r *run) moved(format string, args ...any) {
 	what := fmt.Sprintf(format, args...)
 	lag := r.lag.since(r.hitAt).Round(time.Millisecond)

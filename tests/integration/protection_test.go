@@ -103,7 +103,7 @@ func TestProgramStaysInMemory(t *testing.T) {
 	path, _, _ = strings.Cut(path, "\n")
 	cgroup, err := os.MkdirTemp(filepath.Join("/sys/fs/cgroup/memory", path), "evict-")
 	if err != nil {
-		t.Skipf("SKIPPED: needs a memory cgroup of version 1: %v", err)
+		t.Skipf("SKIPPED: needs cgroups of version 1: %v", err)
 	}
 	t.Cleanup(func() { wait.For(t, "the cgroup is removed", func() bool { return syscall.Rmdir(cgroup) == nil }) })
 	onDisk, err := os.MkdirTemp(filepath.Dir(m.Program), "evict-") // the test's directory may be on a tmpfs, where nothing is evicted

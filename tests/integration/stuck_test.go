@@ -48,7 +48,7 @@ func (w *watchedNode) freeze(app string) (pid string, thaw func()) {
 	t := w.T
 	dir, err := os.MkdirTemp("/sys/fs/cgroup/freezer", "regent-test-")
 	if err != nil {
-		t.Skipf("SKIPPED: no freezer: %v", err)
+		t.Skipf("SKIPPED: needs cgroups of version 1: %v", err)
 	}
 	pid = strings.TrimSpace(w.Read(app))
 	thaw = sync.OnceFunc(func() {

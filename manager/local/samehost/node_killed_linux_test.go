@@ -530,7 +530,7 @@ func TestNoProofWhileAProcessLivesInAnotherCgroup(t *testing.T) {
 	defer func() { _ = unix.Close(pidfd) }()
 	freezer, err := os.MkdirTemp("/sys/fs/cgroup/freezer", "regent-test-") // a frozen process survives SIGKILL
 	if err != nil {
-		t.Skipf("SKIPPED: no freezer: %v", err)
+		t.Skipf("SKIPPED: needs cgroups of version 1: %v", err)
 	}
 	write := func(file, text string) error { return os.WriteFile(filepath.Join(freezer, file), []byte(text), 0) }
 	defer func() {

@@ -41,7 +41,7 @@ func run(out io.Writer, list string, records []string) error {
 		fmt.Fprintln(out, "SKIPPED:", s)
 	}
 	if len(refused) > 0 {
-		return fmt.Errorf("%d tests have skipped themselves. Give this machine what they need, or add them to %s", len(refused), list)
+		return fmt.Errorf("%d tests have skipped themselves. Give this machine what they need, or add them to tests/gate/allowed-skips.txt", len(refused))
 	}
 	return nil
 }

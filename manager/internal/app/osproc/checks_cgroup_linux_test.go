@@ -56,7 +56,7 @@ func freeze(t *testing.T, pid string) {
 	t.Helper()
 	dir, err := os.MkdirTemp("/sys/fs/cgroup/freezer", "regent-test-")
 	if err != nil {
-		t.Skipf("SKIPPED: no freezer: %v", err)
+		t.Skipf("SKIPPED: needs cgroups of version 1: %v", err)
 	}
 	write := func(file, text string) error { return os.WriteFile(dir+"/"+file, []byte(text), 0) }
 	t.Cleanup(func() {

@@ -84,7 +84,7 @@ func TestCleanupDoesNotWaitForAStuckNode(t *testing.T) {
 	t.Parallel()
 	freezer, err := os.MkdirTemp("/sys/fs/cgroup/freezer", "regent-test-")
 	if err != nil {
-		t.Skipf("SKIPPED: no freezer: %v", err)
+		t.Skipf("SKIPPED: needs cgroups of version 1: %v", err)
 	}
 	t.Cleanup(func() { _ = os.Remove(freezer) })
 	set := func(file string, value any) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/tests/kit/scope"
 	"github.com/regent/regent/tests/kit/virtual/nodes"
 )
 
@@ -79,6 +80,7 @@ func TestCommandsForAGroupFitAScreen(t *testing.T) {
 }
 
 func TestCommandsForThirtyAppsFitAScreen(t *testing.T) {
+	scope.Slow(t)
 	const apps = 30
 	var lists []string
 	for i := range apps {

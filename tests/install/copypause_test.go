@@ -27,6 +27,7 @@ func (c *cluster) meetPause(t *testing.T, unit, command string) {
 
 // TestPausedUnit has a watchdog that is shorter than copy_pause.
 func TestPausedUnit(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	c := bootCluster(t, "busy")
 	c.start(t, "{unit: busy.service, "+pausedData+"}", busyFiles+`install /dev/stdin /usr/local/bin/busy <<'END'

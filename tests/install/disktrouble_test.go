@@ -15,6 +15,7 @@ import (
 )
 
 func TestDisksInTrouble(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	m := alone(t, `db: {command: [sleep, infinity], restart: {max: 99, backoff: 0s}, mount: {device: /dev/disk/by-id/db, path: /srv/db, disposable: true}}
 		backup: {command: [touch, /srv/backup/ran, /run/ran], schedule: "@yearly", mount: {device: /dev/disk/by-id/backup, path: /srv/backup}}`)
@@ -115,6 +116,7 @@ func TestDisksInTrouble(t *testing.T) {
 
 // The default of start_timeout is 30 s, so this test takes that long. It waits beside the others.
 func TestARecoveryGetsTheTimeOfItsUnit(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	m := alone(t, `db: {unit: db.service, ready: {exec: [test, -e, /run/recovered], interval: 1s}}
 		short: {unit: short.service, ready: {exec: ["false"], interval: 1s}, restart: {max: 0}}

@@ -5,10 +5,13 @@ package install
 import (
 	"syscall"
 	"testing"
+
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // TestAUnitStaysWithStateThatShowsLater ends with the cure for a cache.
 func TestAUnitStaysWithStateThatShowsLater(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	const stays = "web can't be moved, and can fail over only if the machine is lost, because /var/lib/cache would stay behind"
 	c := newCluster(t, "tail", "{unit: cache.service}", `cat >/etc/systemd/system/cache.service <<'END'
@@ -99,6 +102,7 @@ END`)
 
 // TestComposeDataNamedAfterItsContainer imitates RabbitMQ, whose directory has the host name that Docker makes up.
 func TestComposeDataNamedAfterItsContainer(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	const (
 		named   = "would not load on a host with another name"

@@ -30,10 +30,8 @@ func testExamples(t *testing.T, machines map[string]*machine) {
 		t.Error("the page has more commands")
 	}
 	for name, test := range map[string]func(*testing.T, []*machine){"systemd": testService, "cron": testCron, "kubernetes": testPods} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			test(t, all)
-		})
+		// Parallel subtests would queue behind all other tests, and the five machines would run for that long.
+		t.Run(name, func(t *testing.T) { test(t, all) })
 	}
 }
 

@@ -5,6 +5,8 @@ package install
 import (
 	"strings"
 	"testing"
+
+	"github.com/regent/regent/tests/internal/rig"
 )
 
 // saver is a unit that needs longer than the default stop.timeout to save its data, and then adds a line to /tmp/saved.
@@ -60,6 +62,7 @@ func TestPlannedStopsGiveAUnitItsTime(t *testing.T) {
 }
 
 func TestKillsInStopsAreNamed(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	const killed = "killed in a planned stop"
 	const apps = `own: {unit: own.service, ready: {exec: [rm, /tmp/own]}}
@@ -84,6 +87,7 @@ func TestKillsInStopsAreNamed(t *testing.T) {
 
 // The node looks at a stopped unit every 10 s.
 func TestNodeCancelsNoSkippedStart(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	m := alone(t, "db: {unit: db.service}", "db.service\n[Unit]\nStartLimitIntervalSec=0\n"+sleeper+"ExecCondition=/bin/sleep 0.3")
 	m.asRoot(t, "systemctl start regent")
@@ -96,6 +100,7 @@ func TestNodeCancelsNoSkippedStart(t *testing.T) {
 }
 
 func TestMountsOfUnitsAreNamed(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	const named, enabled = "db.service mounts /srv/db (srv-db.mount),", "[Install]\nWantedBy=multi-user.target"
 	m := alone(t, "db: {unit: db.service}",

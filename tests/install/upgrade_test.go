@@ -30,6 +30,7 @@ const (
 
 // TestUpgradeKeepsTheConfiguration begins with the two releases whose deb has the sample as a conffile. Their samples differ.
 func TestUpgradeKeepsTheConfiguration(t *testing.T) {
+	rig.Slow(t)
 	t.Parallel()
 	for name, commit := range map[string]string{"0.1.0": "6410a8de", "0.2.0": "f42c8d47"} {
 		t.Run(name, func(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/policy/trouble"
+	"github.com/regent/regent/tests/kit/scope"
 )
 
 // runsWellFor is a little more than a mark needs to expire.
@@ -295,6 +296,7 @@ func TestTheMarksOfAGroupEndWhenItsMemberHasRunWell(t *testing.T) {
 }
 
 func TestAMemberThatCrashesSlowlyTriesEachMachineOnce(t *testing.T) {
+	scope.Slow(t)
 	t.Parallel()
 	g := bootEstate(t, func(git *machine.AppConfig) { git.Restart.Max = 0 })
 	g.crashLoop("git", 10, 3*time.Minute)

@@ -7,7 +7,7 @@ import (
 	"github.com/regent/regent/tests/kit/scope"
 )
 
-// Slow skips a test that is slow and covers a rare case. "make system" runs it, and the other suites do with SLOW=1.
+// Slow skips a test that is slow and covers a rare case. SLOW=1 runs it, and so does the night.
 func Slow(t testing.TB) {
 	t.Helper()
 	scope.Slow(t)
@@ -15,7 +15,7 @@ func Slow(t testing.TB) {
 
 // slowNotice matches the lines that regent prints only if something takes more than two seconds. A store that
 // does not answer counts as slow only if its answer comes in the end.
-var slowNotice = regexp.MustCompile(`(?m)^(regent: waiting for |hint: press Ctrl-C |regent: .*(waiting for JetStream|runs here now)|` +
+var slowNotice = regexp.MustCompile(`(?m)^(regent: waiting for |hint: press Ctrl-C |(Note:\n)?  \S+: the search for its files has ended early|regent: .*(waiting for JetStream|runs here now)|` +
 	`regent: .*can't use the records: (no answer from JetStream|the voters are not ready yet).*\nregent: .*NATS answers again).*\n?`)
 
 // WithoutSlowNotices removes the lines that a command adds to its output on a slow machine.

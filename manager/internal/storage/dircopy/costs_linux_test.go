@@ -132,6 +132,7 @@ func TestASpareKeepsNoOldAttribute(t *testing.T) {
 }
 
 func TestASpareKeepsHoles(t *testing.T) {
+	scope.Slow(t)
 	p := newSparePair(t, `head -c 4M /dev/urandom >d/big; truncate -s 40M d/big`)
 	expectSmall := func(max int64) {
 		t.Helper()
@@ -199,6 +200,7 @@ func TestAFileThatSomebodyStillUsesIsNoSpare(t *testing.T) {
 }
 
 func TestSparesGo(t *testing.T) {
+	scope.Slow(t)
 	for name, cause := range map[string]func(*pair){
 		"removed":   func(p *pair) { p.sh(`rm d/big`) },
 		"small":     func(p *pair) { p.sh(`echo >d/big`) },
@@ -275,6 +277,7 @@ func (p *pair) fillQuietly(count int) {
 }
 
 func TestQuietFilesCostNeitherTrafficNorWrites(t *testing.T) {
+	scope.Slow(t)
 	t.Parallel()
 	p := newPair(t)
 	p.fillQuietly(4000)

@@ -100,11 +100,12 @@ CHECK = $(CURDIR)/bin/check
 check: ## run this before a pull request: lint, portable, test and system; needs no root, and takes under ten minutes
 	@rm -rf '$(CHECK)' && mkdir -p '$(CHECK)'
 	@$(MAKE) --no-print-directory -j2 check-lint check-tests
-	@printf '\nAll that has run has passed. So many tests were left out, for these reasons:\n'
-	@go run ./tests/gate/skips '$(CHECK)'/*
-	@printf '\nThese suites have not run. Most of them need root:\n'
-	@echo '  CI runs demo, privileged, upgrade-last, chaos-short and installation.'
-	@echo '  "make night" runs all others that "make help" lists, and the slow tests.'
+	@go run ./tests/gate/skips '$(CHECK)'/test* '$(CHECK)'/system >'$(CHECK)/left-out.txt'
+	@printf '\nlint, portable, test and system have passed. They have left out:\n'
+	@sed '/^$$/q' '$(CHECK)/left-out.txt'
+	@echo 'bin/check/left-out.txt names each of these tests, with its reason.'
+	@echo 'CI also runs the tests that need root, and demo, upgrade-last, chaos-short and installation, which has a real systemd.'
+	@echo '"make night" adds the slow tests, the race detector, the browser, and the other suites of "make help" but bench and vuln.'
 check-lint:
 	@nice -n 19 env MAKEFLAGS= $(MAKE) -s lint portable
 check-tests:

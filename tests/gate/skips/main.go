@@ -2,14 +2,14 @@
 //
 //	skips [-allowed FILE] RECORD…
 //
-// Alone, it counts them by their reasons. With -allowed, it fails unless that list excuses each of them.
+// Alone, it prints a summary, an empty line, and then each test with its reason.
+// With -allowed, it fails unless that list excuses each of them.
 package main
 
 import (
 	"flag"
 	"fmt"
 	"io"
-	"maps"
 	"os"
 	"slices"
 )
@@ -29,7 +29,7 @@ func run(out io.Writer, list string, records []string) error {
 		return err
 	}
 	if list == "" {
-		printReasons(out, skips)
+		printReport(out, skips)
 		return nil
 	}
 	allowed, err := readAllowed(list)
@@ -44,17 +44,4 @@ func run(out io.Writer, list string, records []string) error {
 		return fmt.Errorf("%d tests have skipped themselves. Give this machine what they need, or add them to tests/gate/allowed-skips.txt", len(refused))
 	}
 	return nil
-}
-
-// printReasons begins with the most frequent one.
-func printReasons(out io.Writer, skips []skip) {
-	counts := map[string]int{}
-	for _, s := range skips {
-		counts[s.reason]++
-	}
-	reasons := slices.Sorted(maps.Keys(counts))
-	slices.SortStableFunc(reasons, func(a, b string) int { return counts[b] - counts[a] })
-	for _, reason := range reasons {
-		fmt.Fprintf(out, "%5d  %s\n", counts[reason], reason)
-	}
 }

@@ -25,7 +25,15 @@ func (s skip) String() string { return s.test + ": " + s.reason }
 // event is a line of a record.
 type event struct{ Action, Package, Test, Output string }
 
-const module = "github.com/regent/regent/"
+const module = "github.com/regent/regent"
+
+// dirOf calls the root package regent.
+func dirOf(pkg string) string {
+	if pkg == module {
+		return "regent"
+	}
+	return strings.TrimPrefix(pkg, module+"/")
+}
 
 // logged matches the first line of a t.Log or a t.Skip.
 var logged = regexp.MustCompile(`^\s+\S+\.go:\d+: (.*)`)
@@ -92,7 +100,7 @@ func (t tally) read(record string) error {
 		if e.Test == "" {
 			continue
 		}
-		test := strings.TrimPrefix(e.Package, module) + "." + e.Test
+		test := dirOf(e.Package) + "." + e.Test
 		if e.Action == "run" || running[test] == nil {
 			running[test] = &trial{}
 		}

@@ -27,7 +27,7 @@ func recordOf(t *testing.T, end string, lines ...string) string {
 	events = append(events, event{Action: "output", Output: "--- END: TestA (0.00s)\n"}, event{Action: end})
 	var text strings.Builder
 	for _, e := range events {
-		e.Package = module + "tests/a"
+		e.Package = module + "/tests/a"
 		e.Test = "TestA"
 		if err := json.NewEncoder(&text).Encode(e); err != nil {
 			t.Fatal(err)
@@ -75,9 +75,22 @@ func TestBadInputIsNoPass(t *testing.T) {
 	}
 }
 
-func TestWithoutAListItCountsTheReasons(t *testing.T) {
+func TestTheReportSaysWhatRunsEachKindOfSkip(t *testing.T) {
 	var out strings.Builder
-	if err := run(&out, "", []string{recordOf(t, "skip", "SKIPPED: needs root")}); err != nil || out.String() != "    1  needs root\n" {
-		t.Errorf("got %v, and %q", err, out.String())
+	printReport(&out, []skip{
+		{"kv.TestA", "slow: SLOW=1"},
+		{"kv.TestB", "in part: slow: make test SLOW=1"},
+		{"tests/sim.TestC", "takes minutes: make teeth"},
+		{"bus/cred.TestD/a.b", "only root can make root's files"},
+		{"bus/cred.TestE", "needs root"},
+	})
+	const want = `    2 slow tests. To run them: make test system SLOW=1
+    1 tests of other suites. To run them: make teeth
+    2 tests that need root, cgroups or another program, in: bus/cred
+
+kv.TestA: slow: SLOW=1
+`
+	if !strings.HasPrefix(out.String(), want) {
+		t.Errorf("got:\n%s", out.String())
 	}
 }

@@ -156,6 +156,7 @@ func (h *host) refuses(words string) {
 	if _, err := h.restart(); !errors.Is(err, appdata.ErrRefused) || !strings.Contains(err.Error(), words) {
 		h.site.t.Fatalf("%s: got %v, want a refusal with %q", h.Self, err, words)
 	}
+	synctest.Wait() // the end of that instance clears the remark, which all hosts share
 }
 
 func (h *host) copyFrom(other *host) {

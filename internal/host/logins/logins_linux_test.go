@@ -99,6 +99,29 @@ func TestOnlyANodeWithAMarkFollowsLogins(t *testing.T) {
 	}
 }
 
+// The node may die before it has moved the processes of a login back.
+func TestAKillReachesOnlyTheLoginsOfItsApp(t *testing.T) {
+	withLogind(t)
+	app, other := cgroup.Dir(t.TempDir()), cgroup.Dir(t.TempDir())
+	mustDie := map[Login]bool{
+		loginOf(t, "own", startMarked(t, ClaimMark(app))):     true,
+		loginOf(t, "other", startMarked(t, ClaimMark(other))): false,
+		loginOf(t, "person", startMarked(t, 0)):               false,
+	}
+	for l := range mustDie {
+		put(t, string(l)+"/cgroup.kill", "")
+	}
+	if !Kill(app) {
+		t.Error("no login was found")
+	}
+	for l, want := range mustDie {
+		order, err := os.ReadFile(string(l) + "/cgroup.kill")
+		if isKilled := len(order) > 0; err != nil || isKilled != want {
+			t.Errorf("%s is killed: %v, want %v (%v)", l, isKilled, want, err)
+		}
+	}
+}
+
 func TestLoginBelongsToTheAppThatHasOpenedIt(t *testing.T) {
 	withLogind(t)
 	app := cgroup.Dir(t.TempDir()).Child("app")

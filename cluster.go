@@ -94,13 +94,13 @@ func (c *Cluster) Go(name string, f func(ctx context.Context, s Start) error) er
 //
 // Call Cron before Run. You may ignore the error, because Run returns it too.
 func (c *Cluster) Cron(name, times string, f func(ctx context.Context, s Start) error) error {
-	return c.add(program.Function{Name: name, IsJob: true, Cron: times}, f)
+	return c.add(program.NewJob(name, times), f)
 }
 
 func (c *Cluster) add(fn program.Function, f func(context.Context, Start) error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	err := fn.Check()
+	err := fn.Check(time.LoadLocation)
 	switch {
 	case c.begun:
 		err = errors.New("it comes too late, and will not run. Call Go and Cron before Run")

@@ -18,13 +18,34 @@ import (
 type Function struct {
 	Name  string
 	IsJob bool
-	Cron  string
+	Cron  string // without the zone
+	Zone  string
 }
 
-// Check checks the name and the times.
-func (f Function) Check() error {
+// NewJob reads the times of a job. A word such as CRON_TZ=Europe/Berlin may stand before them.
+func NewJob(name, times string) Function {
+	f := Function{Name: name, IsJob: true, Cron: times, Zone: "UTC"}
+	words := strings.Fields(times)
+	if len(words) == 0 {
+		return f
+	}
+	if key, zone, _ := strings.Cut(words[0], "="); key == "CRON_TZ" || key == "TZ" {
+		f.Cron = strings.Join(words[1:], " ")
+		f.Zone = zone
+	}
+	return f
+}
+
+// Check checks the name, the times and the zone.
+func (f Function) Check(zones calendar.Zones) error {
 	if _, err := policy.ParseApp(f.Name); err != nil || !f.IsJob {
 		return err
+	}
+	if _, err := zones.Find(f.Zone); err != nil || f.Zone == "" {
+		return fmt.Errorf("%q is no time zone that this machine knows. Write one as in \"CRON_TZ=Europe/Berlin 30 2 * * *\". In an empty image, import time/tzdata", f.Zone)
+	}
+	if strings.Contains(f.Cron, "TZ=") {
+		return fmt.Errorf("the cron line %q: write the zone once, and first, as in \"CRON_TZ=Europe/Berlin 30 2 * * *\"", f.Cron)
 	}
 	if _, err := calendar.Parse(f.Cron); err != nil {
 		return fmt.Errorf("the cron line %q: %w", f.Cron, err)
@@ -97,7 +118,7 @@ func Config(peers Peers, timing Timing, functions []Function) []byte {
 	for _, f := range functions {
 		keys := fmt.Sprintf("nodes: %s, stop: {timeout: %dms}", list(peers.Nodes()), timing.StopTimeout().Milliseconds())
 		if f.IsJob {
-			keys += fmt.Sprintf(", schedule: {cron: %q, zone: UTC}", f.Cron)
+			keys += fmt.Sprintf(", schedule: {cron: %q, zone: %q}", f.Cron, f.Zone)
 		}
 		apps = append(apps, fmt.Sprintf("%q: {%s}", f.Name, keys))
 	}

@@ -28,7 +28,7 @@ func TestEachFormOfPeersGivesAConfiguration(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		functions := []Function{{Name: "true"}, {Name: "report", IsJob: true, Cron: "@daily"}}
+		functions := []Function{{Name: "true"}, NewJob("report", "@daily")}
 		for count := range len(functions) + 1 {
 			text := Config(peers, Timing{Lease: time.Minute, Grace: 20 * time.Second}, functions[:count])
 			c, err := config.Load(func(string) ([]byte, error) { return text, nil }, "f")
@@ -100,6 +100,30 @@ func TestTheDefaultsOfLeaseAndGrace(t *testing.T) {
 		l = l.WithWait(got.Grace)
 		if err != nil || l.Wait < got.Grace || l.StillWithin() < l.Wait+150*time.Millisecond || l.StillWithin() > l.Kill-50*time.Millisecond {
 			t.Errorf("%+v: the lease is %+v, %v", c, l, err)
+		}
+	}
+}
+
+func TestTheTimesOfAJobMayBeginWithAZone(t *testing.T) {
+	for times, want := range map[string]string{
+		"30 2 * * *":                         "30 2 * * * in UTC",
+		"CRON_TZ=Europe/Berlin 30 2 * * *":   "30 2 * * * in Europe/Berlin",
+		" TZ=Asia/Tokyo\t@daily":             "@daily in Asia/Tokyo",
+		"CRON_TZ=Europe/Bonn @daily":         `"Europe/Bonn" is no time zone`,
+		"CRON_TZ=Local @daily":               `"Local" is no time zone`,
+		"CRON_TZ= @daily":                    `"" is no time zone`,
+		"CRON_TZ=UTC":                        "the line is empty",
+		"30 2 * * * CRON_TZ=Europe/Berlin":   "write the zone once, and first",
+		"cron_TZ=Europe/Berlin 30 2 * * *":   "write the zone once, and first",
+		"CRON_TZ=UTC CRON_TZ=UTC 30 2 * * *": "write the zone once, and first",
+	} {
+		f := NewJob("report", times)
+		got := f.Cron + " in " + f.Zone
+		if err := f.Check(time.LoadLocation); err != nil {
+			got = err.Error()
+		}
+		if !strings.Contains(got, want) {
+			t.Errorf("%q: got %q, want %q", times, got, want)
 		}
 	}
 }

@@ -32,6 +32,7 @@ var folders = []folder{
 	{samehost, "knows the processes of this host", []string{"policy/..."}},
 	{app + "pause", "lets an instance stand still for a copy", nil},
 	{app + "lacks", "keeps all that a machine lacks for an app in one error", nil},
+	{app + "late", "ends a Go program whose function has not returned in time", nil},
 	{app + "run", "starts, stops and kills apps", []string{"policy/...", "bus/proc", app + "pause"}},
 	{app + "applog", "keeps the output of apps", []string{"policy/..."}},
 	{app + "handover", "carries the state of an app to its next owner", []string{"policy/..."}},
@@ -69,7 +70,7 @@ var folders = []folder{
 	{app + "apps", "makes the runners of apps, and reloads them", []string{"policy/...", "bus/...", "manager/local", app + "...", resource + "...", node + "agent", node + "datadir", node + "roster", node + "keys", fence + "guard", storage, samehost}},
 	{app + "standbys", "finds out whether a failover would work", []string{"policy/...", "bus/service", "kv", app + "workload", app + "apps", node + "agent", storage}},
 
-	{"manager/singleton/...", "runs one function or command at a time, without a node", []string{"policy/...", "bus/...", "kv", app + "run", fence + "wardenconn", samehost}},
+	{"manager/singleton/...", "runs one function or command at a time, without a node", []string{"policy/...", "bus/...", "kv", app + "run", app + "late", fence + "wardenconn", samehost}},
 	{"manager/unstable", "has what only regent's own commands need of a node", []string{"policy/...", "bus/...", "kv", "manager/web", app + "apps", app + "workload", node + "keys", node + "roster"}},
 	{"manager", "runs a node: joins all of the above", []string{"policy/...", "bus/...", "kv", "embedded", "manager/..."}},
 	{"manager/managertest", "runs a cluster inside the tests of users", []string{"policy/...", "bus/cred", "manager/..."}},

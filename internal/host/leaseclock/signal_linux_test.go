@@ -17,6 +17,9 @@ func TestMain(m *testing.M) {
 	if d := os.Getenv(timerChildEnv); d != "" {
 		timerChild(d)
 	}
+	if os.Getenv(busyChildEnv) != "" {
+		busyChild()
+	}
 	m.Run()
 }
 

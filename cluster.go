@@ -5,6 +5,9 @@
 //	c.Go("billing", func(ctx context.Context, s regent.Start) error { … })
 //	err := c.Run(ctx)
 //
+// The import changes nothing, and the program stays one process, unless it calls [Main].
+// A function that has not returned when the lease ends, ENDS THE PROGRAM: see [Cluster.OnLate].
+//
 // To add or remove a function, deploy the new program on one peer after the other. docs/embed.md is the guide.
 // Package manager has all further settings and calls.
 //
@@ -29,6 +32,15 @@ import (
 	"github.com/regent/regent/policy/applying/program"
 )
 
+// Main shortens a failover: to 6 s after a lost machine, and to under a second after a crash. Call it first in main.
+//
+// Run then starts the program's file again, as a child that keeps the lease. ALL PACKAGES ARE INITIALIZED AGAIN in that child:
+// their variables and their init functions. So don't call Main if one of them opens a port or a database, or starts work.
+// The child never returns from Main. As process 1 of a container, Main also starts the program again at once, and stays as a small parent.
+//
+// Main does nothing off Linux.
+func Main() { peer.Main() }
+
 // Cluster is this program's part in a cluster. Set the fields, add functions with Go and Cron, and call Run.
 // Its methods may be called from any goroutine. After the first call, don't change or copy it.
 type Cluster struct {
@@ -43,12 +55,20 @@ type Cluster struct {
 	// Dir keeps this peer's replica of the cluster's records. It must outlive the program. Default: below ~/.local/state/regent.
 	Dir string
 
-	// Lease is how long the other peers wait before they take the functions of a lost peer. It must be
-	// at least 3 s longer than Grace. Default: 4 s longer than Grace, so 6 s. Off Linux it is 20 s.
+	// Lease is how long the other peers wait before they take the functions of a lost peer. It must be at least 3 s longer
+	// than Grace. Default: 20 s, or 6 s after Main; a larger Grace adds to that. On Linux, a Lease below 10 s needs Main.
 	Lease time.Duration
-	// Grace is the least time that a function has to return when its context ends. Nothing can stop a
-	// goroutine, so a function that is late can end the whole program. Default: 2 s, or down to 1 s if Lease has no room for that.
+	// Grace is the least time that a function has to return when its peer can't renew the lease.
+	// Default: 2 s, or down to 1 s if Lease has no room for that.
 	Grace time.Duration
+
+	// OnLate is called with the name of a function that has not returned when the lease or a planned stop ends.
+	// If OnLate is nil, the program ends then, because nothing can stop a goroutine.
+	//
+	// With OnLate, regent never ends the program. YOU GIVE UP THAT ONLY ONE INSTANCE RUNS: a function that is late, or whose
+	// program has stood still, works beside its successor. So let your database refuse its writes by Start.Epoch.
+	// OnLate must return. This peer does not call the function again until the late call has returned.
+	OnLate func(name string)
 
 	// Logger gets the cluster's log. Default: slog.Default().
 	Logger *slog.Logger
@@ -65,8 +85,9 @@ type Cluster struct {
 
 // running is what Run has made.
 type running struct {
-	peers program.Peers
-	view  atomic.Pointer[peer.View]
+	stops <-chan struct{} // closed when the context of Run ends
+	state atomic.Pointer[program.State]
+	url   atomic.Pointer[string] // of the server that the node uses; nil or empty: it has none yet
 }
 
 // Start describes one call of a function. Most functions need only the first two fields.
@@ -89,8 +110,10 @@ func (c *Cluster) Go(name string, f func(ctx context.Context, s Start) error) er
 	return c.add(program.Function{Name: name}, f)
 }
 
-// Cron adds a function that one peer calls at the times of a crontab line, such as "30 2 * * *" or "@hourly", in UTC.
+// Cron adds a function that one peer calls at the times of a crontab line, such as "30 2 * * *" or "@hourly". The times
+// are in UTC, unless a zone stands first: "CRON_TZ=Europe/Berlin 30 2 * * *".
 // No time runs twice. After an error or a panic, the status shows the failure, and the next time runs as usual.
+// When Run stops, a call that is under way gets 10 s to finish before its context ends.
 //
 // Call Cron before Run. You may ignore the error, because Run returns it too.
 func (c *Cluster) Cron(name, times string, f func(ctx context.Context, s Start) error) error {
@@ -113,7 +136,7 @@ func (c *Cluster) add(fn program.Function, f func(context.Context, Start) error)
 		err = fmt.Errorf("regent: function %q: %w", fn.Name, err)
 		c.mistakes = append(c.mistakes, err)
 		if c.begun { // Run will not tell
-			cmp.Or(c.Logger, slog.Default()).Error(err.Error())
+			c.log().Error(err.Error())
 		}
 		return err
 	}
@@ -141,53 +164,75 @@ func checked(fn program.Function, f func(context.Context, Start) error) peer.Fun
 // Run takes part in the cluster until ctx ends. It then stops the functions, so that other peers take them at once, and
 // returns nil. It returns an error if a setting is wrong or this peer can't go on, but not if other peers or the network fail.
 // Call Run only once.
-//
-// On Linux, Run starts the program's file again, as a child that keeps the lease. The child never reaches main.
 func (c *Cluster) Run(ctx context.Context) error {
-	p, err := c.begin()
+	r := &running{stops: ctx.Done()}
+	run, err := c.begin(r)
 	if err != nil {
 		return err
 	}
 	defer c.end()
-	if err := p.Run(ctx); err != nil && ctx.Err() == nil {
+	if err := run(ctx); err != nil && ctx.Err() == nil {
 		return fmt.Errorf("regent: %w", err)
 	}
 	return nil
 }
 
-func (c *Cluster) begin() (peer.Program, error) {
+// begin checks the fields, and returns what Run must do.
+func (c *Cluster) begin(r *running) (run func(context.Context) error, _ error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.begun {
-		return peer.Program{}, errors.New("regent: Run was called before. Make a new Cluster")
+		return nil, errors.New("regent: Run was called before. Make a new Cluster")
 	}
 	c.begun = true
-	peers, err := c.check()
-	if err != nil {
+	run, err := c.asPeer(r)
+	if err = errors.Join(err, errors.Join(c.mistakes...)); err != nil {
 		c.endLocked()
-		return peer.Program{}, err
+		return nil, err
 	}
-	r := &running{peers: peers}
-	r.view.Store(&peer.View{})
 	c.running.Store(r)
-	return peer.Program{
-		Settings: peer.Settings{Peers: peers, Cookie: c.Cookie, Dir: c.Dir, Lease: c.Lease, Grace: c.Grace, Functions: c.functions},
-		Code:     c.code, Log: c.Logger, Show: func(v peer.View) { r.view.Store(&v) },
-	}, nil
+	return run, nil
 }
 
-func (c *Cluster) check() (program.Peers, error) {
+func (c *Cluster) log() *slog.Logger { return cmp.Or(c.Logger, slog.Default()) }
+
+func (c *Cluster) asPeer(r *running) (run func(context.Context) error, _ error) {
 	peers, _, err := c.settings()
-	if err != nil || len(c.mistakes) > 0 {
-		return peers, errors.Join(err, errors.Join(c.mistakes...))
+	if err != nil {
+		return nil, err
 	}
-	if _, err := program.NewTiming(c.Lease, c.Grace, program.InChild); err != nil {
-		return peers, fmt.Errorf("regent: %w", err)
+	timing, err := c.timingOf(peers)
+	if err != nil {
+		return nil, err
 	}
 	if _, noHome := unstable.DefaultDataDir(peers.Self.Node); noHome != nil && c.Dir == "" {
-		return peers, errors.New("regent: Dir is empty, and this user has no home directory. Set Dir")
+		return nil, errors.New("regent: Dir is empty, and this user has no home directory. Set Dir")
 	}
-	return peers, nil
+	p := peer.Program{
+		Settings: peer.Settings{Peers: peers, Cookie: c.Cookie, Dir: c.Dir, Timing: timing, Functions: c.functions},
+		Code:     c.code, OnLate: c.OnLate, Log: c.log(),
+		Show: func(v peer.View) {
+			r.state.Store(&v.State)
+			r.url.Store(&v.URL)
+		},
+	}
+	return p.Run, nil
+}
+
+func (c *Cluster) timingOf(peers program.Peers) (program.Timing, error) {
+	timing, err := program.NewTiming(c.Lease, c.Grace, peer.Place())
+	if err != nil {
+		return timing, fmt.Errorf("regent: %w", err)
+	}
+	const hint = "Call regent.Main() first in main, or remove Lease"
+	canEndProgram := c.OnLate == nil && len(peers.All) > 1
+	switch timing.FitIn(peer.Place(), canEndProgram) {
+	case program.NeedsChild:
+		return timing, fmt.Errorf("regent: a Lease of %v needs a child process that keeps it, or a busy moment would end this program. %s", timing.Lease, hint)
+	case program.Tight:
+		c.log().Warn(fmt.Sprintf("with a Lease of %v in one process, a pause or many busy goroutines can end this program", timing.Lease), "hint", hint)
+	}
+	return timing, nil
 }
 
 func (c *Cluster) settings() (program.Peers, manager.Cookie, error) {
@@ -200,21 +245,4 @@ func (c *Cluster) settings() (program.Peers, manager.Cookie, error) {
 		return peers, cookie, fmt.Errorf("regent: Cookie must be 64 random hexadecimal digits, the same on all peers. To make one, run: openssl rand -hex 32 (%w)", err)
 	}
 	return peers, cookie, nil
-}
-
-// Owner returns the entry of Peers that runs a function, or that will make the next call of a function of Cron. It returns ""
-// if this peer knows of none, as during a failover or after Run has returned. Owner only reads memory, so you can
-// call it for each request.
-//
-// The answer can be out of date. Use it to route requests, and do exclusive work only inside the function.
-func (c *Cluster) Owner(name string) string {
-	r := c.running.Load()
-	if r == nil {
-		return ""
-	}
-	owner, runs := r.view.Load().Owners[name]
-	if !runs {
-		return ""
-	}
-	return r.peers.EntryOf(owner)
 }

@@ -286,6 +286,7 @@ func TestRunNamesEachMistake(t *testing.T) {
 		"Add a third peer":                     func(c *regent.Cluster) { c.Peers = c.Peers[:2] },
 		"openssl rand -hex 32":                 func(c *regent.Cluster) { c.Cookie = "secret" },
 		"Raise Lease to 4s":                    func(c *regent.Cluster) { c.Lease = 3 * time.Second },
+		`"Europe/Bonn" is no time zone`:        func(c *regent.Cluster) { _ = c.Cron("report", "CRON_TZ=Europe/Bonn @daily", idle) },
 		"Give it a unit":                       func(c *regent.Cluster) { c.Grace = 5 },
 		"another function has this name":       func(c *regent.Cluster) { _ = c.Cron("billing", "@daily", idle) },
 		`' ' is not allowed`:                   func(c *regent.Cluster) { _ = c.Go("my job", idle) },

@@ -85,10 +85,10 @@ type dialer struct{ cluster *Cluster }
 
 func (d dialer) Dial(network, _ string) (net.Conn, error) {
 	r := d.cluster.running.Load()
-	if r == nil {
+	if r == nil || r.url.Load() == nil {
 		return nil, manager.ErrNotRunning
 	}
-	_, address, connected := strings.Cut(r.view.Load().URL, "://")
+	_, address, connected := strings.Cut(*r.url.Load(), "://")
 	if !connected {
 		return nil, manager.ErrNotRunning
 	}

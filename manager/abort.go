@@ -19,18 +19,17 @@ const abortEvery = 20 * time.Millisecond
 
 // aborter ends the process of a node.
 type aborter struct {
-	node   *Node
-	custom func(reason string) // Options.Abort
-	stuck  sync.Map            // the keys are the apps that have not returned in time
+	node  *Node
+	stuck sync.Map // the keys are the apps that have not returned in time
 }
 
 // abort ends the process. If the app has only overrun a timeout, the node first stops its other apps as at a shutdown.
 func (a *aborter) abort(app policy.App, reason error) {
-	if a.custom != nil {
-		a.custom(reason.Error())
+	n, begun := a.node, time.Now()
+	if n.opts.Abort != nil {
+		n.opts.Abort(app, reason)
 		return
 	}
-	n, begun := a.node, time.Now()
 	a.stuck.Store(app, nil)
 	go func() {
 		n.Unstable().Note(audit.Event{Type: audit.Command, App: app, Node: n.Name(), Warning: true, Detail: "the node ends its process: " + reason.Error()})
@@ -50,7 +49,7 @@ func (a *aborter) abort(app policy.App, reason error) {
 	if n.opts.EndProgram == nil {
 		os.Exit(1)
 	}
-	n.opts.EndProgram(reason.Error())
+	n.opts.EndProgram(app, reason)
 }
 
 // othersMayRun trusts a status only if it shows the shutdown. An older one may lack the apps that have just started.

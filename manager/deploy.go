@@ -40,14 +40,14 @@ func newDeployer(n deployedNode, log *slog.Logger) *deployer {
 	return &deployer{node: n, log: log, withdrawn: map[policy.App]bool{}, forbidden: map[policy.App]bool{}}
 }
 
-func (d *deployer) run(ctx context.Context, own func() *Config) {
+func (d *deployer) run(ctx context.Context, own func() *Config, voters func() []node.Name) {
 	for bus.Sleep(ctx, deployPause) {
 		st := d.node.View()
 		if st.Phase != machine.PhaseUp || st.Session == "" {
 			continue
 		}
 		d.permitAgain(ctx)
-		f := applying.Deployment{Self: st.Node, Own: own().Specs, Cluster: st.Specs, Apps: st.Apps}
+		f := applying.Deployment{Self: st.Node, Own: own().Specs, Cluster: st.Specs, Apps: st.Apps, Voters: voters()}
 		for _, s := range f.Own {
 			if f.IsMisfit(s.App) && f.IsStarted(s.App) {
 				d.withdraw(ctx, s.App)

@@ -1,6 +1,9 @@
 package manager
 
 import (
+	"context"
+	"time"
+
 	"github.com/regent/regent/manager/internal/app/jobs"
 	"github.com/regent/regent/manager/internal/app/run"
 	"github.com/regent/regent/policy"
@@ -8,8 +11,14 @@ import (
 )
 
 // newJobs connects the scheduled apps to the node's other parts.
-func (n *Node) newJobs() *jobs.Jobs {
+func (n *Node) newJobs(untilStop context.Context) *jobs.Jobs {
 	return jobs.New(jobs.Settings{
+		TimeToFinish: func() time.Duration {
+			if untilStop.Err() == nil { // somebody has stopped only the job, and wants its run to end
+				return 0
+			}
+			return n.opts.FinishRuns
+		},
 		Open: func() (jobs.Store, error) { return n.store.Bucket() },
 		Post: n.agent.Post, Note: n.agent.Note, Problem: n.reloader.Problem, Log: n.log,
 		AllTold: func() bool { return n.agent.Stats().EventsWaiting == 0 },

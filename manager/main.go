@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"github.com/regent/regent/internal/host/firstprocess"
 	"github.com/regent/regent/manager/internal/app/osproc"
 	"github.com/regent/regent/manager/internal/fence/guard"
 	"github.com/regent/regent/manager/internal/fence/warden"
@@ -9,11 +10,14 @@ import (
 	"github.com/regent/regent/manager/local/samehost"
 )
 
-// Main must be the first call in main of every program that runs a node, because a node starts
-// copies of the program. One copy becomes the command of an app, and dies with the node. Another
-// copy is the warden: it kills the apps of a node that was killed, and proves that they are gone.
-// Without Main, a program can only run apps in Go, and has no warden.
+// Main lets a node start copies of the program, so call it first in main. One copy becomes the command of an app, and dies
+// with the node. Another copy is the warden: it kills the apps of a node that was killed, and proves that they are gone.
+// As process 1 of a container, the program also starts itself again at once, and stays as a small parent.
+//
+// Each copy initializes all packages again, and never returns from Main.
+// Without Main, the program stays one process. It can then only run apps in Go, and has no warden.
 func Main() {
+	firstprocess.Main()
 	osproc.Main()
 	mount.Main()
 	storage.Main()

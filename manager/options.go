@@ -152,7 +152,7 @@ func (o *Options) definitions() apps.Definitions {
 	for _, s := range o.Start {
 		start[s.App] = cmp.Or(s.Type, start[s.App])
 	}
-	return apps.Definitions{Config: o.Config, InGo: o.Apps, StandIns: o.EndProgram != nil, Start: start, SecretFiles: o.SecretFiles}
+	return apps.Definitions{Config: o.Config, InGo: o.Apps, Start: start, SecretFiles: o.SecretFiles}
 }
 
 // warnIfNeverRuns warns if the node's name is probably a mistake.
@@ -242,9 +242,6 @@ func (o *Options) withGrace(l policy.Lease) (policy.Lease, error) {
 		if o.Config.KillGrace(App(name), l) < o.Grace {
 			return l, fmt.Errorf("%s can't have a grace, because its group has a cleanup or a mount. Remove Options.Grace, or the key with", name)
 		}
-	}
-	if o.EndProgram != nil {
-		l = l.WithWait(o.Grace)
 	}
 	return l, nil
 }

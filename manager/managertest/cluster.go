@@ -63,7 +63,7 @@ func Start(t testing.TB, o manager.Options) *Cluster {
 		Apps: o.Apps, Functions: o.Functions, Start: o.Start, Logger: cmp.Or(o.Logger, Logger(t)), DataDir: t.TempDir(), Shared: true,
 		Settings: unstable.Settings{
 			NewCluster: true,
-			Abort:      func(reason string) { t.Log("a real node would now end its process:", reason) }, // no failure: the machine may be busy
+			Abort:      func(_ manager.App, reason error) { t.Log("a real node would now end its process:", reason) }, // no failure: the machine may be busy
 		},
 	}}
 	yaml := []byte("distributed: [")

@@ -1,6 +1,6 @@
 package peer
 
-// This file is the main function of the child. It runs before the program's own main, and never lets that begin.
+// This file is the main function of the child.
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/signal"
 	"runtime/debug"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -23,24 +24,29 @@ import (
 	"github.com/regent/regent/policy/audit"
 )
 
-func init() {
+var wantsChild atomic.Bool
+
+// Main never returns in the child. In the program, it lets each later Run start a child.
+func Main() {
 	if parent, ok := samehost.StartedAs(childName); ok {
 		runChild(parent)
 		os.Exit(0)
 	}
-	if _, ok := samehost.StartedAs(sweeperName); ok {
-		runSweeper()
-		os.Exit(0)
-	}
+	firstprocess.Main() // the child must outlive the program, to report its crash
+	wantsChild.Store(true)
 }
 
-// ignoreSignals leaves their meaning to the program. systemd and pkill signal all its processes.
-func ignoreSignals() {
-	signal.Ignore(syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGPIPE, syscall.SIGTSTP)
+// Place says where the node of this program runs.
+func Place() program.Place {
+	if wantsChild.Load() {
+		return program.InChild
+	}
+	return program.InProgram
 }
 
 func runChild(parent int) {
-	ignoreSignals()
+	// systemd and pkill signal all processes of the program, and only the program knows what they mean.
+	signal.Ignore(syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGPIPE, syscall.SIGTSTP)
 	for fd := samehost.SocketFD; fd <= stderrFD; fd++ {
 		unix.CloseOnExec(fd)
 	}
@@ -50,18 +56,9 @@ func runChild(parent int) {
 	}
 	_ = unix.SetNonblock(samehost.SocketFD, true) // so Go opens its poller now, which the thread of the leash must have too
 	socket := os.NewFile(samehost.SocketFD, "program")
-	sweeper, lifeline, err := newSweeper()
-	if err != nil {
-		<-newOutbox(socket).send(toProgram{Ended: "the child could not prepare its sweeper: " + err.Error()})
-		return
-	}
-	keepLeash(leash, lifeline)
-	f := newFunctions(parent, newOutbox(socket), os.NewFile(stderrFD, "stderr"), sweeper)
+	keepLeash(leash)
+	f := newFunctions(parent, newOutbox(socket), os.NewFile(stderrFD, "stderr"))
 	_ = debug.SetCrashOutput(f.stderr, debug.CrashOptions{}) // a program may have closed its stderr
-	if err := checkHold(parent); err != nil {
-		<-f.out.send(toProgram{Ended: "the child could not hold the program still: " + err.Error()})
-		return
-	}
 	f.out.send(toProgram{})
 
 	messages := json.NewDecoder(socket)
@@ -70,44 +67,38 @@ func runChild(parent int) {
 		return
 	}
 	f.level.Set(first.Level)
-	f.family.trail = first.Trail
-	f.family.marked.mark = first.Mark
-	manager.Protect()
+	f.endsProgram = first.EndsProgram
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
-	trail := os.NewFile(trailFD, "trail")
-	go f.listen(messages, trail, stop)
+	go f.listen(messages, stop)
 	log := slog.New(logSender{to: gob.NewEncoder(os.NewFile(logFD, "log")), level: &f.level})
-	go sweeper.keep(trail, log)
 	err = runForProgram(ctx, *first.Settings, f, log)
 	<-f.out.send(toProgram{Ended: err.Error()})
 }
 
 // runForProgram always returns an error, which says why the node has ended.
 func runForProgram(ctx context.Context, s Settings, f *functions, log *slog.Logger) error {
-	o, timing, err := s.options(program.InChild)
+	o, err := s.options(f.endsProgram, f.isLate)
 	if err != nil {
 		return err
 	}
 	o.Logger = log
-	o.EndProgram = f.kill
-	go f.watchSilence(timing.SilenceMax())
 
 	// After a crash, a supervisor may restart the program while its earlier node still closes its session.
 	for giveUp := time.Now().Add(firstprocess.OrphanMax + time.Second); ; {
-		v := &viewer{show: func(v View) { f.out.send(toProgram{View: &v}) }}
+		v := &viewer{settings: s, show: func(v View) { f.out.send(toProgram{View: &v}) }}
 		for _, fn := range s.Functions {
-			o.Apps[fn.Name] = func() manager.Application {
-				v.refresh()
-				return &standIn{functions: f, log: o.Logger.With("app", fn.Name), stopTimeout: timing.StopTimeout()}
-			}
+			o.Apps[fn.Name] = v.app(f.call)
 		}
 		if v.node, err = manager.New(o); err != nil {
 			return err
 		}
-		exit, wasIdle := runUntilOrphaned(ctx, v, f)
-		if wasIdle && f.awaitWord(ctx) {
-			continue
+		exit, stoodStill := runUntilOrphaned(ctx, v, f)
+		if stoodStill {
+			v.show(View{})
+			if f.awaitWord(ctx) {
+				continue
+			}
 		}
 		if exit.Code != manager.ExitDuplicate || async.Closed(v.node.Connected()) || time.Now().After(giveUp) || !async.Sleep(ctx, 100*time.Millisecond) {
 			return errorOf(exit)
@@ -116,24 +107,30 @@ func runForProgram(ctx context.Context, s Settings, f *functions, log *slog.Logg
 }
 
 // runUntilOrphaned also stops the node when the program is gone. The node then closes its session, so others take over at once.
-// It does the same for a program that stands still without a function, because that could not take one.
-func runUntilOrphaned(ctx context.Context, v *viewer, f *functions) (_ manager.Exit, wasIdle bool) {
-	ctx, stop := context.WithCancel(ctx)
+// It does the same for a program that stands still, because that could not run a function.
+func runUntilOrphaned(ctx context.Context, v *viewer, f *functions) (_ manager.Exit, stoodStill bool) {
+	untilStop, stop := context.WithCancel(ctx)
+	untilEnd, end := context.WithCancel(context.Background()) // a program can also stand still while its node stops
+	note := func(why string) {
+		v.node.Unstable().Note(audit.Event{Type: audit.Command, Node: v.node.Name(), Warning: true, Detail: "the node stops, because its program " + why})
+	}
 	watched := async.Go(func() {
 		defer stop()
-		why := "has crashed or was killed"
-		select {
-		case <-ctx.Done():
-			return
-		case <-f.gone:
-		case <-f.stillAndIdle:
-			why = "stands still"
-			wasIdle = true
+		limit := v.settings.Timing.SilenceMax()
+		for f.awaitSilence(untilEnd, limit) {
+			if !v.node.Unstable().IsAlone() {
+				note("stands still")
+				stoodStill = true
+				stop() // first, so that the node calls no function again
+				f.abandon(limit)
+			}
 		}
-		v.node.Unstable().Note(audit.Event{Type: audit.Command, Node: v.node.Name(), Warning: true, Detail: "the node stops, because its program " + why})
+		if async.Closed(f.gone) {
+			note("has crashed or was killed")
+		}
 	})
-	exit := runAndShow(ctx, v)
-	stop()
+	exit := v.run(untilStop)
+	end()
 	<-watched
-	return exit, wasIdle
+	return exit, stoodStill
 }

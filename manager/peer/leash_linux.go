@@ -76,10 +76,10 @@ func receiveLeash(socket int) (fd int, _ error) {
 	return fds[0], nil
 }
 
-// keepLeash gives the node's ends of the leash and the sweeper's pipe to a thread that does nothing else, and has its own table of files. A shared table stays open
+// keepLeash gives the node's end of the leash to a thread that does nothing else, and has its own table of files. A shared table stays open
 // until the last thread of a killed node has ended, and one of them may hang on a disk.
 // Call it before the node opens files, because the thread keeps a copy of each.
-func keepLeash(leash, lifeline int) {
+func keepLeash(leash int) {
 	unshared := make(chan error)
 	go func() {
 		runtime.LockOSThread()
@@ -91,6 +91,5 @@ func keepLeash(leash, lifeline int) {
 	}()
 	if <-unshared == nil { // it needs Linux 5.9
 		_ = unix.Close(leash)
-		_ = unix.Close(lifeline)
 	}
 }

@@ -19,11 +19,10 @@ type logLine struct {
 }
 
 type logAttr struct {
-	Key   string
-	Value any // a bool, a number, a duration or a string
+	Key      string
+	Value    any           // a bool, a number or a string; nil: see Duration
+	Duration time.Duration // gob would need a registration for it, which holds for the whole program
 }
-
-func init() { gob.Register(time.Duration(0)) }
 
 // logSender is the slog.Handler of the node.
 type logSender struct {
@@ -34,10 +33,12 @@ type logSender struct {
 
 func attrOf(a slog.Attr) logAttr {
 	switch v := a.Value.Resolve(); v.Kind() {
-	case slog.KindBool, slog.KindInt64, slog.KindUint64, slog.KindFloat64, slog.KindDuration:
-		return logAttr{a.Key, v.Any()}
+	case slog.KindDuration:
+		return logAttr{Key: a.Key, Duration: v.Duration()}
+	case slog.KindBool, slog.KindInt64, slog.KindUint64, slog.KindFloat64:
+		return logAttr{Key: a.Key, Value: v.Any()}
 	default:
-		return logAttr{a.Key, v.String()}
+		return logAttr{Key: a.Key, Value: v.String()}
 	}
 }
 
@@ -71,7 +72,11 @@ func copyLog(to *slog.Logger, from io.Reader) {
 		}
 		r := slog.NewRecord(line.Time, line.Level, line.Message, 0)
 		for _, a := range line.Attrs {
-			r.AddAttrs(slog.Any(a.Key, a.Value))
+			if a.Value == nil {
+				r.AddAttrs(slog.Duration(a.Key, a.Duration))
+			} else {
+				r.AddAttrs(slog.Any(a.Key, a.Value))
+			}
 		}
 		if ctx := context.Background(); to.Enabled(ctx, r.Level) {
 			_ = to.Handler().Handle(ctx, r) // like slog.Logger

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -16,18 +17,16 @@ import (
 
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/internal/async"
-	"github.com/regent/regent/internal/host/firstprocess"
 	"github.com/regent/regent/manager"
-	"github.com/regent/regent/manager/internal/app/run"
+	"github.com/regent/regent/manager/internal/app/late"
 	"github.com/regent/regent/manager/internal/node/keys"
 	"github.com/regent/regent/manager/local/samehost"
 	"github.com/regent/regent/manager/unstable"
-	"github.com/regent/regent/policy/applying/program"
 )
 
 const (
 	aliveEvery = time.Second
-	helloMax   = 30 * time.Second // the init function of another package may block in the child
+	helloMax   = 20 * time.Second // a package may block when it is initialized in the child
 	lastLogMax = 2 * time.Second  // the program's logger may block
 	stopMargin = 30 * time.Second // a node that needs this much longer to stop than its functions hangs
 )
@@ -38,8 +37,7 @@ type parent struct {
 	child  *os.Process
 	socket *os.File
 	leash  leash
-	trail  *os.File
-	inode  uint64           // of the trail
+	rule   *late.Rule
 	ended  <-chan struct{}  // closed when the child is gone
 	state  *os.ProcessState // valid after that; nil if the program reaps all its children itself
 	logins *keys.AppLogins
@@ -48,24 +46,26 @@ type parent struct {
 	sending sync.Mutex
 
 	mu    sync.Mutex
-	calls map[callID]context.CancelCauseFunc
+	calls map[callID]ownCall
 }
 
-func (p Program) runInChild(ctx context.Context) error {
-	timing, err := program.NewTiming(p.Lease, p.Grace, program.InChild)
+// ownCall is a call of a function that has neither returned nor been given up.
+type ownCall struct {
+	name   string
+	cancel context.CancelCauseFunc
+	over   chan struct{}
+}
+
+func (p Program) runInChild(ctx context.Context, rule *late.Rule) error {
+	par, err := p.startChild(rule)
 	if err != nil {
-		return err
-	}
-	par, err := p.startChild()
-	if err != nil {
-		return fmt.Errorf("%w: %w", errNoChild, err)
+		return noChild(err)
 	}
 	messages := json.NewDecoder(par.socket)
 	if err := par.awaitHello(ctx, messages); err != nil {
-		return fmt.Errorf("%w: %w", errNoChild, err)
+		return noChild(err)
 	}
-	passOn(par.trail)
-	par.send(toNode{Settings: &p.Settings, Trail: par.inode, Mark: markProgram()})
+	par.send(toNode{Settings: &p.Settings, EndsProgram: rule.EndsProgram()})
 	stopSignals := async.Start(context.Background(), func(alive context.Context) {
 		for async.Sleep(alive, aliveEvery) {
 			par.send(toNode{})
@@ -74,7 +74,8 @@ func (p Program) runInChild(ctx context.Context) error {
 	defer stopSignals()
 	defer context.AfterFunc(ctx, func() {
 		par.send(toNode{Stop: true})
-		if !async.ReceiveWithin(context.Background(), par.ended, timing.StopTimeout()+stopMargin) {
+		finishAndReturn := 2 * p.Timing.StopTimeout() // a run of a job gets that time twice
+		if !async.ReceiveWithin(context.Background(), par.ended, finishAndReturn+stopMargin) {
 			_ = par.child.Kill()
 		}
 	})()
@@ -87,24 +88,24 @@ func (p Program) runInChild(ctx context.Context) error {
 	return errors.New(why)
 }
 
+func noChild(err error) error {
+	return fmt.Errorf("regent.Main needs a second process of this program, which could not start: %w. Without regent.Main, the program needs only one process", err)
+}
+
 // awaitHello ends the child if it returns an error.
 func (par *parent) awaitHello(ctx context.Context, messages *json.Decoder) error {
-	var hello toProgram
-	err, inTime := async.Within(ctx, helloMax, func() error { return messages.Decode(&hello) })
+	err, inTime := async.Within(ctx, helloMax, func() error { return messages.Decode(new(toProgram)) })
 	switch {
-	case err != nil || !inTime:
-		return fmt.Errorf("the child has ended early (%s). The init function of another package may fail when it runs twice, or the system may forbid ptrace", par.end())
-	case hello.Ended != "":
+	case !inTime:
 		par.end()
-		return errors.New(hello.Ended)
+		return fmt.Errorf("it has not reached that call within %v. A package may wait for a lock or a file when it is initialized a second time", helloMax)
+	case err != nil:
+		return fmt.Errorf("it has ended before that call (%s). Make it the first call in main, and check that each package can be initialized a second time", par.end())
 	}
 	return nil
 }
 
-func (p Program) startChild() (*parent, error) {
-	if err := errors.Join(firstprocess.Check(), firstprocess.CheckRepeatable()); err != nil {
-		return nil, err
-	}
+func (p Program) startChild(rule *late.Rule) (*parent, error) {
 	logins, err := p.newLogins()
 	if err != nil {
 		return nil, err
@@ -119,31 +120,24 @@ func (p Program) startChild() (*parent, error) {
 		return nil, err
 	}
 	defer func() { _ = nodesLog.Close() }()
-	par := &parent{Program: p, logins: logins, calls: map[callID]context.CancelCauseFunc{}}
+	par := &parent{Program: p, rule: rule, logins: logins, calls: map[callID]ownCall{}}
 	par.logged = async.Go(func() {
 		copyLog(p.Log, log)
 		_ = log.Close()
 	})
-	var nodesEnd, nodesTrail *os.File
-	if par.trail, par.inode, nodesTrail, err = newTrail(); err != nil {
-		return nil, err
-	}
-	defer func() { _ = nodesTrail.Close() }()
+	var nodesEnd *os.File
 	if par.leash, nodesEnd, err = newLeash(); err != nil {
-		_ = par.trail.Close()
 		return nil, err
 	}
 	defer func() { _ = nodesEnd.Close() }()
 
-	files := []*os.File{null, null, null, nodesTrail, nodesLog, os.Stderr}
+	files := []*os.File{null, null, null, nodesLog, os.Stderr}
 	par.child, _, par.socket, err = samehost.Reexec(childName, os.ProcAttr{Env: childEnv(), Files: files, Sys: &syscall.SysProcAttr{}})
 	if err != nil {
-		_ = par.trail.Close()
 		par.leash.Close()
 		return nil, err
 	}
 	par.ended = async.Go(par.awaitChild)
-	allowHold(par.child.Pid)
 	if err := sendLeash(par.socket, nodesEnd); err != nil {
 		return nil, fmt.Errorf("%w (%s)", err, par.end())
 	}
@@ -175,24 +169,32 @@ func (p Program) newLogins() (*keys.AppLogins, error) {
 	return &keys.AppLogins{Authority: cred.NewCurrentAuthority(authority)}, nil
 }
 
-// end makes sure that the child is gone, and says how it has ended. If a function still runs, the program ends here.
+// end makes sure that the child is gone, and says how it has ended. A function that still runs has no lease any more.
 func (par *parent) end() string {
 	_ = par.child.Kill()
 	<-par.ended
-	par.dieIfAnyRuns()
+	par.endCalls()
 	_ = par.socket.Close() // not earlier: the node takes that for the end of all functions
-	_ = par.trail.Close()
 	par.leash.Close()
 	async.ReceiveWithin(context.Background(), par.logged, lastLogMax)
 	return par.state.String()
 }
 
-// dieIfAnyRuns does what the leash does, so that a fault of the leash can't leave a function without a node.
-func (par *parent) dieIfAnyRuns() {
+// endCalls applies the rule to the functions that have lost their node. Without OnLate, the leash has ended the program already.
+func (par *parent) endCalls() {
 	par.mu.Lock()
-	defer par.mu.Unlock()
-	if len(par.calls) > 0 {
-		_ = syscall.Kill(os.Getpid(), syscall.SIGKILL)
+	calls := slices.Collect(maps.Values(par.calls))
+	par.mu.Unlock()
+	for _, c := range calls {
+		c.cancel(manager.ErrFenced)
+	}
+	grace, cancel := context.WithTimeout(context.Background(), par.Timing.Grace)
+	defer cancel()
+	for _, c := range calls {
+		if par.rule.EndsProgram() || !async.Receive(grace, c.over) {
+			par.rule.Enforce(c.name, "the process of the node has died while the function "+c.name+" ran")
+		}
+		<-c.over
 	}
 }
 
@@ -214,6 +216,8 @@ func (par *parent) obey(messages *json.Decoder) string {
 			par.Show(*m.View)
 		case m.Cancel != nil:
 			par.cancel(m.Cancel)
+		case m.Late != nil:
+			par.rule.Enforce(m.Late.Name, m.Late.Why)
 		case m.Begin != nil && par.begin(*m.Begin) != nil:
 			return ""
 		}
@@ -223,32 +227,30 @@ func (par *parent) obey(messages *json.Decoder) string {
 func (par *parent) begin(b beginning) error {
 	par.mu.Lock()
 	defer par.mu.Unlock()
-	if err := par.leash.tighten(); err != nil {
-		return err
+	if par.rule.EndsProgram() {
+		if err := par.leash.tighten(); err != nil {
+			return err
+		}
 	}
 	ctx, cancel := context.WithCancelCause(context.Background())
-	par.calls[b.Call] = cancel
+	c := ownCall{name: string(b.Start.App), cancel: cancel, over: make(chan struct{})}
+	par.calls[b.Call] = c
 	par.logins.ForFunction(ctx, &b.Start, b.NATSURL)
-	name := string(b.Start.App)
-	result := run.Call("Run", par.Log.With("app", name), func() error { return par.Code[name](ctx, b.Start) })
 	go func() {
-		r := returned{Call: b.Call}
-		if err := <-result; err != nil {
-			r.Failed = true
-			r.Error = err.Error()
-		}
+		err := par.call(ctx, b.Start, par.rule)
 		cancel(nil)
 		par.forget(b.Call)
-		par.send(toNode{Returned: &r})
+		close(c.over)
+		par.send(toNode{Returned: returnOf(b.Call, err)})
 	}()
 	return nil
 }
 
-func (par *parent) cancel(c *cancelation) {
+func (par *parent) cancel(cause *cancelation) {
 	par.mu.Lock()
 	defer par.mu.Unlock()
-	if cancel := par.calls[c.Call]; cancel != nil {
-		cancel(c)
+	if c, runs := par.calls[cause.Call]; runs {
+		c.cancel(cause)
 	}
 }
 

@@ -1,23 +1,19 @@
-// Package peer (not for users) runs the node of a program that uses the module's root package.
+// Package peer (not for users) runs the node of a program that uses the module's root package with a list of peers.
 //
-// On Linux the node runs in a child process. So neither busy goroutines nor a pause of the program delay a renewal,
-// and the node reports a crash of the program at once. What keeps a function from running beside its successor?
+// By default the node runs among the program's goroutines. After Main, it runs in a child process. Then neither busy goroutines
+// nor a pause of the program delay a renewal, and the node reports a crash of the program at once. So the lease can be shorter.
 //
-//   - When the lease runs out, the node cancels the function. If that does not return in time, the node holds the whole
-//     program still. The rules for frozen apps then let it go on, or kill it: see standin_linux.go and hold_linux.go.
-//   - If the node dies, or its kernel timer kills it, the kernel kills a program whose function runs: see leash_linux.go.
-//
-// Where no child can start, or may hold the program, the node runs inside the program, and has a longer lease.
+// In both ways the node cancels a function when the lease runs out, and package late has the rule for one that does not return.
+// The kernel ends a node that stands still. If that is the child, the kernel also ends a program whose function runs: see leash_linux.go.
 package peer
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"log/slog"
-	"time"
 
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/manager/internal/app/late"
+	"github.com/regent/regent/manager/internal/app/run"
 	"github.com/regent/regent/policy/applying/program"
 )
 
@@ -26,51 +22,50 @@ type Function func(context.Context, manager.Start) error
 
 // Settings are the fields of the root package's Cluster, after their check.
 type Settings struct {
-	Peers        program.Peers
-	Cookie, Dir  string
-	Lease, Grace time.Duration // 0: the default
-	Functions    []program.Function
+	Peers       program.Peers
+	Cookie, Dir string
+	Timing      program.Timing
+	Functions   []program.Function
 }
 
 // Program is one peer.
 type Program struct {
 	Settings
-	Code map[string]Function
-	Log  *slog.Logger // may be nil
-	Show func(View)   // is called after each change, and must not block
+	Code   map[string]Function
+	OnLate func(name string) // may be nil
+	Log    *slog.Logger
+	Show   func(View) // is called after each change, and must not block
 }
-
-// errNoChild is wrapped if the node has not begun in a child process.
-var errNoChild = errors.New("the node can't run in a child process")
 
 // Run runs the node until ctx ends. The error says why it has ended earlier.
 func (p Program) Run(ctx context.Context) error {
-	p.Log = cmp.Or(p.Log, slog.Default())
-	err := p.runInChild(ctx)
-	switch {
-	case ctx.Err() != nil:
-		return nil
-	case errors.Is(err, errors.ErrUnsupported):
-	case errors.Is(err, errNoChild):
-		p.Log.Warn("the node runs inside this program, so the default lease is longer, and a failover slower", "cause", err)
-	default:
-		return err
+	rule := &late.Rule{Log: p.Log, Instead: p.OnLate}
+	if Place() == program.InChild {
+		return p.runInChild(ctx, rule)
 	}
-	return p.runInProgram(ctx)
+	return p.runInProgram(ctx, rule)
 }
 
-func (p Program) runInProgram(ctx context.Context) error {
-	o, _, err := p.options(program.InProgram)
+func (p Program) runInProgram(ctx context.Context, rule *late.Rule) error {
+	o, err := p.options(rule.EndsProgram(), rule.Enforce)
 	if err != nil {
 		return err
 	}
 	o.Logger = p.Log
-	for name, f := range p.Code {
-		o.Apps[name] = func() manager.Application { return manager.Func(f) }
+	v := &viewer{settings: p.Settings, show: p.Show}
+	for name := range p.Code {
+		o.Apps[name] = v.app(func(ctx context.Context, s manager.Start) error { return p.call(ctx, s, rule) })
 	}
-	n, err := manager.New(o)
-	if err != nil {
+	if v.node, err = manager.New(o); err != nil {
 		return err
 	}
-	return errorOf(runAndShow(ctx, &viewer{node: n, show: p.Show}))
+	return errorOf(v.run(ctx))
+}
+
+// call returns when a function has returned, or the program has given it up.
+func (p Program) call(ctx context.Context, s manager.Start, rule *late.Rule) error {
+	name := string(s.App)
+	return rule.Call(name, func() <-chan error {
+		return run.Call("Run", p.Log.With("app", name), func() error { return p.Code[name](ctx, s) })
+	})
 }

@@ -13,22 +13,12 @@ import (
 	"github.com/regent/regent/manager/local/samehost"
 )
 
-const (
-	childName   = "regent-peer"
-	sweeperName = "regent-sweeper"
-)
+const childName = "regent-peer"
 
 // The files of the child. Its standard files lead nowhere, so the init functions of other packages print nothing twice.
 const (
-	trailFD  = samehost.SocketFD + 1
-	logFD    = samehost.SocketFD + 2
-	stderrFD = samehost.SocketFD + 3
-)
-
-// The sweeper has the trail too, and then these.
-const (
-	lifelineFD = trailFD + 1
-	orderFD    = trailFD + 2
+	logFD    = samehost.SocketFD + 1
+	stderrFD = samehost.SocketFD + 2
 )
 
 // callID counts the calls of functions, from 1.
@@ -37,11 +27,12 @@ type callID uint64
 // toNode is a message from the program. Each one shows that the program is alive.
 type toNode struct {
 	Level    slog.Level // the lowest that its log takes
-	Settings *Settings  // only in the first message
-	Trail    uint64     // the inode; only in the first message
-	Mark     uint64     // only in the first message
 	Returned *returned
 	Stop     bool
+
+	// Only the first message has these.
+	Settings    *Settings
+	EndsProgram bool
 }
 
 type returned struct {
@@ -50,13 +41,31 @@ type returned struct {
 	Error  string
 }
 
-// toProgram is a message from the node. The first one is empty, unless the node can't begin.
+func returnOf(id callID, err error) *returned {
+	if err == nil {
+		return &returned{Call: id}
+	}
+	return &returned{Call: id, Failed: true, Error: err.Error()}
+}
+
+func (r *returned) err() error {
+	if r.Failed {
+		return errors.New(r.Error)
+	}
+	return nil
+}
+
+// toProgram is a message from the node. The first one is empty.
 type toProgram struct {
 	View   *View
 	Begin  *beginning
 	Cancel *cancelation
+	Late   *lateness
 	Ended  string // why the node has ended
 }
+
+// lateness has the arguments of late.Rule.Enforce.
+type lateness struct{ Name, Why string }
 
 type beginning struct {
 	Call    callID

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"time"
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
@@ -62,12 +63,13 @@ type Settings struct {
 	// Output is called with every line that an app's process prints. Calls for different apps may
 	// overlap. If Output is too slow, it misses lines. nil: the lines go to the log.
 	Output func(policy.Line)
-	// Abort ends the program. The node calls it when an app in Go does not return after it was killed.
+	// Abort is called when an app in Go does not return after it was killed. The node then goes on, and has no kernel timer.
 	// nil: the node reports the app and calls os.Exit(1). After a stop timeout, it first tries to stop its other apps.
-	Abort func(reason string)
-	// EndProgram is set if the apps in Go stand for functions in another process. Each of them is a run.StandIn. The node calls
-	// EndProgram in place of os.Exit, to kill that process.
-	EndProgram func(reason string)
+	Abort func(app policy.App, reason error)
+	// EndProgram replaces that call of os.Exit.
+	EndProgram func(app policy.App, reason error)
+	// FinishRuns is how long the run of a job may go on when the node is told to stop. Then it is stopped.
+	FinishRuns time.Duration
 }
 
 // Check checks the cluster's name, the addresses and the warden's mode. The errors name the flags of "regent node".

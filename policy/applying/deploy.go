@@ -14,6 +14,7 @@ import (
 //
 //   - A node adds each of its apps that the specification lacks.
 //   - The owner of an app decides its settings, such as the schedule. So code and settings come from one version.
+//     The only voter keeps that right while it seems to be down. It can't be, because the store works, and its apps may run on.
 //   - An app goes when all of its nodes are up, and none has it. A node that is down may have it.
 //
 // Each app has one node that decides, so two versions don't undo each other's changes. If two nodes write at once,
@@ -25,6 +26,7 @@ type Deployment struct {
 	Own     []policy.Spec // of this version of the program, sorted by app
 	Cluster []policy.Spec // in force, sorted by app
 	Apps    []status.App
+	Voters  []node.Name
 }
 
 // Next returns the specification that this node should apply. ok is false if it has nothing to change.
@@ -77,7 +79,8 @@ func (f Deployment) decides(a *status.App) bool {
 		return a.Node == f.Self
 	}
 	for _, c := range a.Candidates {
-		if c.Standing != status.StandingAbsent && c.Standing != status.StandingUndefined {
+		isDown := c.Standing == status.StandingAbsent && !slices.Equal(f.Voters, []node.Name{c.Node})
+		if !isDown && c.Standing != status.StandingUndefined {
 			return c.Node == f.Self
 		}
 	}

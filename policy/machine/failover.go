@@ -148,7 +148,7 @@ func (m *Machine) decideSessionEnd(mb *member) {
 		// The node has not repaired its record within the longest lease, so its session is over.
 		m.endSession(mb, mb.heardSession(), policy.SessionRecord{Node: mb.name, TTL: policy.Duration(m.cfg.Lease.TTL)}, OpExpire, policy.SessionExpired)
 	case lost:
-	case mb.proved != "" && mb.proved == rec.Process:
+	case mb.proved != "" && mb.proved == rec.Process, mb == m.self && m.cfg.Lock.Outlives(rec.Lock):
 		m.endSession(mb, rec.Session, *rec, OpCertify, policy.SessionDead)
 	case m.leaseIsOver(mb, rec) && !m.hasHeadStart(mb, rec):
 		m.endSession(mb, rec.Session, *rec, OpExpire, policy.SessionExpired)

@@ -30,6 +30,9 @@ func (m *Machine) FenceByStore() Instant { return m.lease.DeadlineByStore() }
 
 // fenceIfDue gives up the lease at its deadline, without asking anybody.
 func (m *Machine) fenceIfDue() {
+	if m.IsAlone() {
+		m.lease.NoteAlone(m.moment())
+	}
 	if m.now < m.lease.Ends(m.moment()) {
 		return
 	}
@@ -76,12 +79,12 @@ func (m *Machine) dropClaim(a *app, why string) {
 
 // KillDeadline returns when this process must be killed from outside if its distributed apps still run.
 // That is the deadline plus Lease.Late, and plus Lease.Kill and Lease.Launch if the node is already killing
-// them. It returns 0 if no distributed app runs. Apps that are confirmed frozen have until the end of their freeze.
+// them. It returns 0 if no distributed app runs, or if the node is alone. Apps that are confirmed frozen have until the end of their freeze.
 //
 // Lease.Cleanup is added only when all cleanups are detached. If the node hangs before that, its warden
 // needs this time to run the cleanups itself.
 func (m *Machine) KillDeadline() Instant {
-	if !m.anyDistributedRuns() {
+	if !m.anyDistributedRuns() || m.IsAlone() {
 		return 0
 	}
 	return m.lease.KillAt(m.remains())

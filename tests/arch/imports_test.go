@@ -74,7 +74,7 @@ var folders = []folder{
 	{"manager/unstable", "has what only regent's own commands need of a node", []string{"policy/...", "bus/...", "kv", "manager/web", app + "apps", app + "workload", node + "keys", node + "roster"}},
 	{"manager", "runs a node: joins all of the above", []string{"policy/...", "bus/...", "kv", "embedded", "manager/..."}},
 	{"manager/managertest", "runs a cluster inside the tests of users", []string{"policy/...", "bus/cred", "manager/..."}},
-	{"manager/peer", "runs the node of a Go program, in a child process", []string{"policy/...", "bus/...", "manager", "manager/unstable", app + "run", node + "keys", samehost}},
+	{"manager/peer", "runs the node of a Go program, inside it or in a child process", []string{"policy/...", "bus/...", "manager", "manager/unstable", app + "run", app + "late", node + "keys", samehost}},
 	{".", "is the front door for Go programs: wraps manager", []string{"policy/...", "bus/cred", "manager", "manager/peer", "manager/unstable"}},
 	{"cmd/regent/...", "faces people", []string{"policy/...", "bus/...", "kv", "embedded", "manager/..."}},
 	{"packaging", "makes the packages", nil},

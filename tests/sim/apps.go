@@ -306,7 +306,7 @@ func (r *run) left(now Time) time.Duration {
 // An instance that freezes has no cleanup, and only has to leave its system calls.
 func (w *World) killTime(r *run) time.Duration {
 	if r.ice != notOnIce {
-		return w.apps.upTo((r.node.lease.Kill - r.node.lease.Wait) / 5)
+		return w.apps.upTo(r.node.lease.Kill / 5)
 	}
 	return w.apps.upTo((r.node.lease.Kill + r.node.lease.Cleanup) * (million - 2*DriftPPM) / million)
 }

@@ -27,11 +27,6 @@ func (k *Knobs) drawFreezes(c chance) {
 			k.Apps[i].Freeze = c.scale(time.Second, 6*k.leaseMax())
 		}
 	}
-	if c.happens(0.25) { // the apps are functions of Go programs, which get time to return
-		for i := range k.Leases {
-			k.Leases[i].Wait = k.Leases[i].Kill * 4 / 5
-		}
-	}
 	for i := range k.Leases {
 		k.Leases[i].FarPulses = k.Voters == 0
 	}
@@ -50,7 +45,7 @@ func (w *World) freezeApp(a *simNode, id machine.InstanceID) {
 		return
 	}
 	r.ice, r.icings = icing, r.icings+1
-	d, icings := a.lease.Wait+w.frosts.upTo((a.lease.Kill-a.lease.Wait)/10), r.icings
+	d, icings := w.frosts.upTo(a.lease.Kill/10), r.icings
 	if w.round.faults && w.frosts.happens(0.2) {
 		d = w.frosts.scale(time.Millisecond, 2*a.lease.TTL)
 	}

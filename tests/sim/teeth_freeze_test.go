@@ -8,9 +8,6 @@ var freezeTeeth = []tooth{
 		{inFrost, "if !f.still && !l.Valid(now) {", "if false {"},
 		{inFrost, "case f.still:", "case f.Holds():"},
 	}},
-	{name: "freeze: the wait for a function comes on top of the lease", by: `I[14]|A1/A3`, edits: []edit{
-		{"policy/lease.go", "l.Wait + (l.Kill-l.Wait)*3/4", "4*l.Wait + l.Kill*3/4"},
-	}},
 	{name: "freeze: a short lease on an external NATS gets no head start", pkg: "policy/machine/internal/lease", by: "TestHeadStartAfterAShortLeaseOnAnExternalNATS", edits: []edit{
 		{inParts + "lease/headstart.go", "l.session.stalledAt != 0 || noLease", "l.session.stalledAt != 0"},
 	}},

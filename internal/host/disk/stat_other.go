@@ -2,10 +2,14 @@
 
 package disk
 
-import "io/fs"
+import (
+	"io/fs"
+	"os"
+)
 
 const HasOwners = false
 
-func Owner(fs.FileInfo) int { return -1 }
-func Group(fs.FileInfo) int { return -1 }
-func Inode(string) uint64   { return 0 }
+func Owner(fs.FileInfo) int  { return -1 }
+func Group(fs.FileInfo) int  { return -1 }
+func Inode(string) uint64    { return 0 }
+func FileID(*os.File) string { return "" }

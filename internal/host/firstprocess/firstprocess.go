@@ -1,30 +1,29 @@
-// Package firstprocess keeps a program from being process 1 of a container.
+// Package firstprocess is about a program that is process 1 of a container.
 //
-// The kernel discards a SIGKILL that process 1 gets from its own timer, or from any process of its container. So nothing
-// could end a paused node before its lease ends, and its apps would run on beside their successors.
-//
-// A program that imports this package, and finds itself process 1, therefore starts itself again before main. Process 1
-// stays as a small parent, as with "docker run --init": it passes signals on, reaps orphans, and exits with the child's code.
-// That must happen before main, which may open ports and files. Import little here, so that few other packages are set up earlier.
+// The kernel discards a SIGKILL that process 1 gets from any process of its container, and that process must reap all orphans.
+// So a program that starts processes of its own calls Main. Any other program can stay process 1: see leaseclock.NewKill.
 package firstprocess
 
 import (
 	"errors"
-	"fmt"
 	"os"
+	"runtime/debug"
+	"slices"
 )
 
-// ErrUnkillable is wrapped by the error of Check.
-var ErrUnkillable = errors.New("this program is process 1, which the kernel does not kill when its lease ends")
-
-// noChild says why the program has stayed process 1.
-var noChild error
-
-// Check returns an error if this is still process 1.
+// Check returns an error if nothing could end this process when it stands still. As process 1 it needs the signal
+// handlers of Go's runtime, which a program in another language lacks.
 func Check() error {
-	if os.Getpid() != 1 {
-		return nil
+	if os.Getpid() == 1 && isLibrary() {
+		return errors.New("this program is process 1, and its Go code is a library, so the kernel can't end it when its lease ends. " +
+			"Give the container an init process: docker run --init, init: true in Compose, or shareProcessNamespace: true in Kubernetes")
 	}
-	return fmt.Errorf("%w. It can't start itself as a child: %w. Give the container an init process: "+
-		"docker run --init, init: true in Compose, or shareProcessNamespace: true in Kubernetes", ErrUnkillable, noChild)
+	return nil
+}
+
+func isLibrary() bool {
+	info, ok := debug.ReadBuildInfo()
+	return ok && slices.ContainsFunc(info.Settings, func(s debug.BuildSetting) bool {
+		return s.Key == "-buildmode" && (s.Value == "c-archive" || s.Value == "c-shared")
+	})
 }

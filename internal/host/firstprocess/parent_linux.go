@@ -1,11 +1,9 @@
 package firstprocess
 
 import (
-	"bytes"
 	"errors"
 	"os"
 	"os/signal"
-	"runtime/debug"
 	"slices"
 	"syscall"
 	"time"
@@ -15,20 +13,16 @@ import (
 	"github.com/regent/regent/internal/host/procinfo"
 )
 
-func init() {
-	if os.Getpid() == 1 {
-		noChild = becomeParent()
-	}
-}
-
-// becomeParent returns only if it can't start the child.
-func becomeParent() error {
-	if err := CheckRepeatable(); err != nil {
-		return err
+// Main does nothing unless this is process 1. That process starts the program again, and never returns. It stays as a small
+// parent, as with "docker run --init": it passes signals on, reaps orphans, and exits with the child's code.
+// If the child can't start, Main returns, and the program goes on as process 1.
+func Main() {
+	if os.Getpid() != 1 {
+		return
 	}
 	program, err := os.Executable()
 	if err != nil {
-		return err
+		return
 	}
 	signals := make(chan os.Signal, 64)
 	catch(signals)
@@ -38,7 +32,7 @@ func becomeParent() error {
 	child, err := syscall.ForkExec(program, os.Args, &syscall.ProcAttr{Env: os.Environ(), Files: []uintptr{0, 1, 2}, Sys: sys})
 	if err != nil {
 		signal.Stop(signals)
-		return err
+		return
 	}
 	go func() {
 		for s := range signals {
@@ -48,19 +42,7 @@ func becomeParent() error {
 	code := reapUntilEndOf(child)
 	awaitNodes()
 	os.Exit(code)
-	return nil
 }
-
-// CheckRepeatable returns an error if another start of this program could run its main before this package's init.
-func CheckRepeatable() error {
-	if isInPlugin || isLibrary() {
-		return errors.New("its Go code is a library of another program")
-	}
-	return nil
-}
-
-// The init functions of a plugin run inside plugin.Open.
-var isInPlugin = bytes.Contains(debug.Stack(), []byte("\nplugin.open("))
 
 // NodeName is what ps calls the node of a Go program.
 const NodeName = "Regent-peer"
@@ -83,13 +65,6 @@ func awaitNodes() {
 			time.Sleep(5 * time.Millisecond)
 		}
 	}
-}
-
-func isLibrary() bool {
-	info, ok := debug.ReadBuildInfo()
-	return ok && slices.ContainsFunc(info.Settings, func(s debug.BuildSetting) bool {
-		return s.Key == "-buildmode" && s.Value != "exe" && s.Value != "pie"
-	})
 }
 
 // catch takes all signals that are meant for the program. An ignored signal stays ignored, so that the child inherits that.

@@ -20,6 +20,7 @@ func TestMain(m *testing.M) {
 		m.Run()
 		return
 	}
+	Main()
 	signals := make(chan os.Signal, 10)
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGUSR1, syscall.SIGTERM)
 	fmt.Printf("parent %d, %q, %v\n", os.Getppid(), os.Args[1:], Check())
@@ -120,8 +121,10 @@ func TestChildGetsTheTerminal(t *testing.T) {
 	p.prints("after Ctrl-Z")
 }
 
-func TestProcess1WithoutAChildIsRefused(t *testing.T) {
+func TestProcess1GoesOnIfItCannotStartAChild(t *testing.T) {
 	p := inContainer(t, "sh", "-c", `mount -t tmpfs none /proc && exec "$0" "$@"`)
 	p.start()
-	p.prints("docker run --init")
+	p.prints(`parent 0, ["a b" ""], <nil>`)
+	_ = p.Process.Signal(syscall.SIGTERM)
+	p.exits(7)
 }

@@ -92,13 +92,6 @@ func CommandLine(pid int) string { return read(procFile(pid, "cmdline")) }
 // Environment returns the variables with which a process was started.
 func Environment(pid int) []string { return strings.Split(read(procFile(pid, "environ")), "\x00") }
 
-// LockLimit returns the soft RLIMIT_LOCKS of a process, or 0 if it has none.
-func LockLimit(pid int) (limit uint64) {
-	_, rest, _ := strings.Cut(read(procFile(pid, "limits")), "\nMax file locks")
-	_, _ = fmt.Sscan(rest, &limit) // fails for "unlimited"
-	return limit
-}
-
 // Namespace returns a text such as net:[4026531840], which all processes of that namespace share.
 func Namespace(pid int, kind string) string {
 	name, _ := os.Readlink(procFile(pid, "ns/"+kind))

@@ -64,8 +64,8 @@ func parseStat(s string) (Stat, error) {
 	return p, nil
 }
 
-// CheckNamespace returns an error if /proc has other process IDs than this process uses.
-func CheckNamespace() error {
+// checkNamespace returns an error if /proc has other process IDs than this process uses.
+func checkNamespace() error {
 	if self, _ := os.Readlink("/proc/self"); self != strconv.Itoa(os.Getpid()) {
 		return errors.New("/proc belongs to another PID namespace")
 	}
@@ -75,7 +75,7 @@ func CheckNamespace() error {
 // CheckTable returns an error unless /proc shows all processes of this PID namespace, with their true
 // start times.
 func CheckTable() error {
-	if err := CheckNamespace(); err != nil {
+	if err := checkNamespace(); err != nil {
 		return err
 	}
 	if _, err := StatOf(1); err != nil {

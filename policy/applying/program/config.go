@@ -63,6 +63,7 @@ type Place int
 const (
 	InChild   Place = iota // in a process of its own
 	InProgram              // among the goroutines of the program, which can delay each renewal
+	OffLinux               // the same, on a system that has no other place
 )
 
 const (
@@ -102,6 +103,30 @@ func NewTiming(lease, grace time.Duration, place Place) (Timing, error) {
 		return t, fmt.Errorf("a Lease of %v is too long: the limit is %v, and includes Grace. Lower Lease or Grace", t.Lease, policy.TTLMax)
 	}
 	return t, nil
+}
+
+// Fit says whether the lease suits a node that runs among the program's goroutines.
+type Fit int
+
+// The degrees of a Fit.
+const (
+	Fits       Fit = iota
+	Tight          // the program survives less than it would with the default lease
+	NeedsChild     // a short pause, or a few dozen busy goroutines, would end the program
+)
+
+// leastRestInProgram is the shortest lease, without the grace, that outlasts a pause of 3 s.
+const leastRestInProgram = 8 * time.Second
+
+// FitIn judges a lease that the program has set. It is no matter if the lease can't end the program.
+func (t Timing) FitIn(place Place, canEndProgram bool) Fit {
+	switch rest := t.Lease - t.Grace; {
+	case place != InProgram, !canEndProgram, rest >= place.defaultRest():
+		return Fits
+	case rest >= leastRestInProgram:
+		return Tight
+	}
+	return NeedsChild
 }
 
 // Config returns the configuration as YAML. Each function gets all peers as its nodes, so none is a local app.

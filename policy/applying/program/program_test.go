@@ -97,8 +97,7 @@ func TestTheDefaultsOfLeaseAndGrace(t *testing.T) {
 			t.Errorf("%+v: got %+v, %v", c, got, err)
 		}
 		l, err := policy.NewLease(got.Lease, policy.EmbeddedKVOutage).WithGrace(got.Grace, 1)
-		l = l.WithWait(got.Grace)
-		if err != nil || l.Wait < got.Grace || l.StillWithin() < l.Wait+150*time.Millisecond || l.StillWithin() > l.Kill-50*time.Millisecond {
+		if err != nil || l.KillGrace() < got.Grace {
 			t.Errorf("%+v: the lease is %+v, %v", c, l, err)
 		}
 	}

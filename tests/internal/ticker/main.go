@@ -1,8 +1,10 @@
 // Ticker is a program with the root package, for tests. While its function "tick" runs, it adds a line to the file $TICKS
-// every 20 ms: the time in nanoseconds, its peer, and the epoch. The function needs $LINGER to return. With $JOB it is a job.
-// With $WORKER it also starts a process that lasts for so many seconds. Its ID is in the file $DIR.worker. It waits for the file $AFTER,
-// closes its inherited files with $CLOSE, resets its limit on locks with $RESET, and loses its parent with $DAEMON.
-// SIGUSR1 starts 600 goroutines that compute for six seconds.
+// every 20 ms: the time in nanoseconds, its peer, and the epoch. The function needs $LINGER to return.
+//
+//   - With $MAIN, the program calls regent.Main. With $ONLATE, it sets OnLate. With $USER_ID, it becomes that user.
+//   - With $JOB, the function is a job that needs so long.
+//   - With $WORKERS, the function starts "sleep 101", which is tied to it, and "sleep 102".
+//   - SIGUSR1 starts $BUSY goroutines that compute for $BUSY_FOR.
 package main
 
 import (
@@ -10,8 +12,8 @@ import (
 	"fmt"
 	"log"
 	"os"
-	"os/exec"
 	"os/signal"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -26,38 +28,34 @@ func duration(name string) time.Duration {
 }
 
 func tick(ctx context.Context, s regent.Start) error {
-	ticks, err := os.OpenFile(os.Getenv("TICKS"), os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
+	ticks, err := os.OpenFile(os.Getenv("TICKS"), os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o666)
 	if err != nil {
 		return err
 	}
 	defer ticks.Close()
-	if seconds := os.Getenv("WORKER"); seconds != "" {
-		const script = `[ -z "$CLOSE" ] || for fd in {3..99}; do exec {fd}>&-; done
-			[ -z "$RESET" ] || ulimit -Sx hard
-			until [ -e "${AFTER:-.}" ]; do sleep 0.05; done
-			[ -z "$DAEMON" ] || { setsid sleep "$0" & echo $! >"$DIR.worker"; exit; }
-			echo $$ >"$DIR.worker"
-			exec sleep "$0"`
-		if err := exec.Command("bash", "-c", script, seconds).Start(); err != nil {
-			return err
-		}
+	if os.Getenv("WORKERS") != "" {
+		startWorkers(ctx)
 	}
 	log.Printf("the function begins in epoch %d", s.Epoch)
 	defer log.Print("the function returns")
 	lingered := make(chan struct{})
-	context.AfterFunc(ctx, func() {
+	defer context.AfterFunc(ctx, func() {
 		log.Print("the function is canceled: ", context.Cause(ctx))
-		for range duration("LINGER") / (100 * time.Millisecond) { // in steps, so a freeze does not count
-			time.Sleep(100 * time.Millisecond)
-		}
+		time.Sleep(duration("LINGER"))
 		close(lingered)
-	})
+	})()
+	var finished <-chan time.Time
+	if !s.Due.IsZero() {
+		finished = time.After(duration("JOB"))
+	}
 	for {
 		if _, err := fmt.Fprintln(ticks, time.Now().UnixNano(), os.Getenv("SELF"), s.Epoch); err != nil {
 			return err
 		}
 		select {
 		case <-lingered:
+			return nil
+		case <-finished:
 			return nil
 		case <-time.After(20 * time.Millisecond):
 		}
@@ -67,9 +65,10 @@ func tick(ctx context.Context, s regent.Start) error {
 func computeOnRequest() {
 	asked := make(chan os.Signal, 1)
 	signal.Notify(asked, syscall.Signal(10)) // SIGUSR1 on Linux
+	count, _ := strconv.Atoi(os.Getenv("BUSY"))
 	for range asked {
-		end := time.Now().Add(6 * time.Second)
-		for range 600 {
+		end := time.Now().Add(duration("BUSY_FOR"))
+		for range count {
 			go func() {
 				for time.Now().Before(end) {
 				}
@@ -78,8 +77,21 @@ func computeOnRequest() {
 	}
 }
 
+func logReadiness(c *regent.Cluster) {
+	for was := false; ; time.Sleep(50 * time.Millisecond) {
+		if is := c.State().Ready; is != was {
+			log.Print("ready: ", is)
+			was = is
+		}
+	}
+}
+
 func main() {
+	if os.Getenv("MAIN") != "" {
+		regent.Main()
+	}
 	log.Print("main begins")
+	changeUser()
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
 	go computeOnRequest()
@@ -87,11 +99,15 @@ func main() {
 		Self: os.Getenv("SELF"), Peers: strings.Split(os.Getenv("PEERS"), ","), Cookie: os.Getenv("COOKIE"), Dir: os.Getenv("DIR"),
 		Lease: duration("LEASE"),
 	}
+	if os.Getenv("ONLATE") != "" {
+		c.OnLate = func(name string) { log.Print(name, " is late") }
+	}
 	if os.Getenv("JOB") == "" {
 		_ = c.Go("tick", tick) // Run returns the error
 	} else {
 		_ = c.Cron("tick", "@yearly", tick)
 	}
+	go logReadiness(&c)
 	if err := c.Run(ctx); err != nil {
 		log.Fatal(err)
 	}

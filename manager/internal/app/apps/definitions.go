@@ -22,7 +22,6 @@ type Definitions struct {
 	InGo   map[string]func() run.Application
 	Start  map[policy.App]policy.RestartType // the apps that start with the node; an empty type is the configured one
 
-	StandIns    bool // see workload.Definition.IsStandIn
 	SecretFiles []string
 }
 
@@ -87,5 +86,5 @@ func (d Definitions) Configs() (all []machine.AppConfig) {
 // of returns the definition of one app. The Nonce is that of the node's run, if the node runs already.
 func (d Definitions) of(app config.App, id policy.Nonce) workload.Definition {
 	groupInGo := slices.ContainsFunc(d.Config.Together(app.Name), func(member policy.App) bool { return d.InGo[string(member)] != nil })
-	return workload.Definition{App: app, Config: d.Config, InGo: d.InGo[string(app.Name)], IsStandIn: d.StandIns, GroupInGo: groupInGo, NodeRun: id}
+	return workload.Definition{App: app, Config: d.Config, InGo: d.InGo[string(app.Name)], GroupInGo: groupInGo, NodeRun: id}
 }

@@ -177,7 +177,7 @@ func (a *Runners) makeRunners() {
 
 // definition completes an app of c, which need not be the configuration in use. Any goroutine may call it.
 func (a *Runners) definition(c *config.Config, app config.App) workload.Definition {
-	d := Definitions{Config: c, InGo: a.defs.InGo, StandIns: a.defs.StandIns}.of(app, a.Guard.ID)
+	d := Definitions{Config: c, InGo: a.defs.InGo}.of(app, a.Guard.ID)
 	d.NodeDir, d.SecretFiles = a.Dirs.data, a.defs.SecretFiles
 	return d
 }

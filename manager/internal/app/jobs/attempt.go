@@ -32,11 +32,7 @@ func (j *instance) launch(step job.Start) {
 	if step.Try == 1 {
 		j.Mark(s, policy.StreamBegin, step.Run.Name()+" begins")
 	}
-	a := j.frost.startUnlessFrozen(j.body, s)
-	if a == nil {
-		j.finish(j.timer.Ended(policy.TimeOf(time.Now()), job.Result{Outcome: job.Interrupted, Reason: ranOut}))
-		return
-	}
+	a := &attempt{Instance: j.body.Start(s), steered: make(chan struct{}, 1)}
 	j.current = a
 	j.last.Store(a)
 	if cause := j.self.Killed(); cause != nil { // the kill may have found the previous run
@@ -47,6 +43,7 @@ func (j *instance) launch(step job.Start) {
 
 // supervise follows the present timeout, so that an edit can end a run that hangs.
 func (a *attempt) supervise(j *instance) {
+	var unfinished <-chan time.Time
 	for began, ending := time.Now(), j.ending.Done(); ; {
 		var timedOut <-chan time.Time
 		order := j.order.Load()
@@ -70,9 +67,18 @@ func (a *attempt) supervise(j *instance) {
 			a.stop(job.Failed, fmt.Sprintf("it has not ended within its timeout (%v)", timeout))
 		case <-ending:
 			ending = nil
+			unfinished = time.After(j.timeToFinish())
+		case <-unfinished:
 			a.stop(job.Interrupted, j.whyStopped())
 		}
 	}
+}
+
+func (j *instance) timeToFinish() time.Duration {
+	if j.self.Killed() != nil {
+		return 0
+	}
+	return j.TimeToFinish()
 }
 
 func (j *instance) whyStopped() string {

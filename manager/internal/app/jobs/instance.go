@@ -37,7 +37,6 @@ type instance struct {
 	steered  chan struct{}
 	commands chan command
 	ended    chan struct{}
-	frost    frost
 
 	// Only the goroutine uses the rest.
 	self    *run.Instance
@@ -75,10 +74,8 @@ func (j *instance) live(self *run.Instance) (run.Result, error) {
 		async.Sleep(ctx, saveMax)
 		cancel()
 	})
-	forbidFreeze := self.AllowFreeze(&j.frost)
-	defer forbidFreeze()
 	err := j.problem()
-	for err == nil && self.AwaitThaw(ctx) {
+	for err == nil && ctx.Err() == nil {
 		err = j.step(ctx)
 	}
 	if j.quit(); j.current != nil && async.Receive(untilKill, j.current.Done()) {

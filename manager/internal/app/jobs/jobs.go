@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"math"
 	"sync"
+	"time"
 
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/manager/internal/app/run"
@@ -35,6 +36,8 @@ type Settings struct {
 	Retry   func(policy.App) job.Retry             // may be nil
 	Mark    func(_ run.Start, stream, text string) // adds a line to the app's log; may be nil
 	Log     *slog.Logger
+
+	TimeToFinish func() time.Duration // how long a run may go on if its job is stopped now; may be nil
 }
 
 // Jobs has the jobs that one node owns. Its methods may be called from any goroutine.
@@ -51,6 +54,9 @@ const parallelMax = 8
 func New(s Settings) *Jobs {
 	if s.Retry == nil {
 		s.Retry = func(policy.App) job.Retry { return job.Retry{} }
+	}
+	if s.TimeToFinish == nil {
+		s.TimeToFinish = func() time.Duration { return 0 }
 	}
 	if s.Mark == nil {
 		s.Mark = func(run.Start, string, string) {}

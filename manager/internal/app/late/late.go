@@ -83,8 +83,7 @@ func (r *Rule) forget(name string) {
 // It ends the program, or calls Instead in a new goroutine, once for each call that has not returned.
 func (r *Rule) Enforce(name, why string) {
 	if r.EndsProgram() {
-		logged := async.Go(func() { r.Log.Error("regent ends this program: "+why, "hint", hint) })
-		async.ReceiveWithin(context.Background(), logged, LogMax)
+		r.tell(slog.LevelError, "regent ends this program: "+why, "hint", hint)
 		os.Exit(1)
 	}
 	r.mu.Lock()
@@ -94,11 +93,16 @@ func (r *Rule) Enforce(name, why string) {
 		return
 	}
 	c.isLate = true
-	go r.Log.Warn("regent calls OnLate, and another instance may run beside this one: " + why)
 	go func() {
 		defer close(c.givenUp)
+		r.tell(slog.LevelWarn, "regent calls OnLate, and another instance may run beside this one: "+why)
 		r.Instead(name)
 	}()
+}
+
+func (r *Rule) tell(level slog.Level, text string, args ...any) {
+	logged := async.Go(func() { r.Log.Log(context.Background(), level, text, args...) })
+	async.ReceiveWithin(context.Background(), logged, LogMax)
 }
 
 const hint = "let the function return when its context ends, or give it more time. To keep the program running, set OnLate"

@@ -34,12 +34,6 @@ type (
 	}
 )
 
-// StandIn is an Application that stands for a function in another process. So it can be frozen.
-type StandIn interface {
-	// Freezer returns a Freezer that first gives the function this time to return.
-	Freezer(wait time.Duration) Freezer
-}
-
 // Func makes an Application of one function. The app is started when the function is called, and
 // ended when it returns. The context and the result are those of Run.
 func Func(run func(ctx context.Context, s Start) error) Application {

@@ -39,8 +39,6 @@ type Go struct {
 	Cleanup Cleanup
 	// Grace is how long a killed app may take to return. 0 means KillGrace.
 	Grace time.Duration
-	// Wait is the argument of StandIn.Freezer.
-	Wait time.Duration
 	// Abort must end the app's process at once. It is called when a killed app has not
 	// returned in time. The reason wraps the cause of the kill. nil means os.Exit(1).
 	Abort func(reason error)
@@ -166,9 +164,6 @@ func (a *goApp) makeAndStart(g Go) error {
 		a.start.Owner, a.start.Processes, a.endProcesses = g.Owner, processes, func() { cancel(); wait(a.untilKill) }
 	}
 	a.app = g.New()
-	if s, ok := a.app.(StandIn); ok {
-		a.instance.AllowFreeze(s.Freezer(g.Wait))
-	}
 	if _, ok := a.app.(stopsWithState); ok {
 		return errStopsWithState
 	}

@@ -4,18 +4,14 @@ import (
 	"fmt"
 
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/policy/config"
 )
 
 // Freeze says what the node does with the app when its lease runs out.
 func (w Workload) Freeze() policy.Freeze {
-	switch _, isInGo := w.body.(inGo); {
-	case !isInGo:
-		return w.def.Config.Freeze(w.def.App)
-	case w.def.IsStandIn: // also a job, whose kill would end the whole program
-		return policy.Freeze{Limit: config.DefaultFreeze}
+	if _, isInGo := w.body.(inGo); isInGo {
+		return policy.Freeze{Bar: "it is written in Go"}
 	}
-	return policy.Freeze{Bar: "it is written in Go"}
+	return w.def.Config.Freeze(w.def.App)
 }
 
 // freezeProblems refuses the key "freeze" for a reason that the files don't show, such as the type of a unit.

@@ -169,7 +169,6 @@ func (s *site) goRunner(newApp func() run.Application) run.Go {
 	s.cleanupOutput = func(line string) { s.Log.Info("output of the cleanup", "line", line) }
 	return run.Go{
 		New: newApp, Owner: s.Owner, Checks: d.Checks, Cleanup: s, Log: s.Log,
-		StopTimeout: d.Stop.Timeout, Grace: d.Config.KillGrace(d.Name, s.Guard.Lease), Wait: s.Guard.Lease.Wait,
-		Abort: func(reason error) { s.Abort(d.Name, reason) },
+		StopTimeout: d.Stop.Timeout, Grace: d.Config.KillGrace(d.Name, s.Guard.Lease), Abort: func(reason error) { s.Abort(d.Name, reason) },
 	}
 }

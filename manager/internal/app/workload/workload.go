@@ -20,7 +20,6 @@ type Definition struct {
 
 	Config    *config.Config         // has the app's group
 	InGo      func() run.Application // nil: the node's program has not registered the app
-	IsStandIn bool                   // InGo makes a run.StandIn
 	GroupInGo bool                   // the node's program has registered a member of the app's group
 	NodeRun   policy.Nonce           // empty: this process is no running node
 	Runs      bool                   // the app runs on this node, so its mounts are there

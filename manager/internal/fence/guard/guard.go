@@ -35,6 +35,7 @@ type Settings struct {
 	Log          *slog.Logger
 
 	Shared                bool // neither a warden nor a kernel timer
+	NoTimer               bool // the program has chosen to outlive its lease
 	NoWarden, NeedsWarden bool
 	WardenFails           func(bool) // is told whether the wardens keep ending
 }
@@ -57,7 +58,8 @@ type Guard struct {
 
 // Start creates the groups file and the kernel timer, and starts the warden.
 func Start(s Settings) (*Guard, error) {
-	if err := firstprocess.Check(); err != nil && !s.Shared {
+	hasTimer := !s.Shared && !s.NoTimer
+	if err := firstprocess.Check(); err != nil && hasTimer {
 		return nil, err
 	}
 	groups, err := samehost.CreateGroups(filepath.Join(s.Dir, datadir.GroupsDir), s.ID)
@@ -76,13 +78,12 @@ func Start(s Settings) (*Guard, error) {
 			return nil, fmt.Errorf("create the directory for cleanups: %w", err)
 		}
 	}
-	if s.Shared {
-		return g, nil
+	if hasTimer {
+		if g.timer, err = leaseclock.NewKill(); err != nil {
+			s.Log.Info("there is no kernel timer on this system: nothing kills a node that hangs", "cause", err)
+		}
 	}
-	if g.timer, err = leaseclock.NewKill(); err != nil {
-		s.Log.Info("there is no kernel timer on this system: nothing kills a node that hangs", "cause", err)
-	}
-	if s.NoWarden {
+	if s.Shared || s.NoWarden {
 		return g, nil
 	}
 	g.Warden, err = warden.Start(warden.Options{

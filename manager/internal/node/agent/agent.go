@@ -116,6 +116,7 @@ type Agent struct {
 	fence    atomic.Int64
 	byStore  atomic.Int64
 	byWall   atomic.Int64
+	isAlone  atomic.Bool
 	active   sync.Map      // policy.App → func() bool
 	starts   sync.Map      // policy.App → machine.StartApp
 	unsent   atomic.Uint64 // number of dropped heartbeats
@@ -258,6 +259,9 @@ func (a *Agent) LastStart(app policy.App) machine.StartApp {
 // Fence returns when the node must kill its apps unless it renews its lease, or 0 without a lease.
 // The Status has this time too, but with many apps the Status can be seconds old.
 func (a *Agent) Fence() machine.Instant { return machine.Instant(a.fence.Load()) }
+
+// IsAlone reports whether the lease can't run out, because no other node could run the apps.
+func (a *Agent) IsAlone() bool { return a.isAlone.Load() }
 
 // FenceByStore is the end of the long lease, without the pulses of a stall. It shows whether a renewal is overdue.
 func (a *Agent) FenceByStore() machine.Instant { return machine.Instant(a.byStore.Load()) }

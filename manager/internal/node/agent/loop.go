@@ -177,6 +177,7 @@ func (l *loop) step(ctx context.Context) {
 	panicOnBug(l.machine.Check(), inputs, l.machine.Status)
 	l.KillAt(l.machine.KillDeadline()) // arm the deadline before the actions, because this process may hang once an app runs
 	l.fence.Store(int64(l.machine.Fence()))
+	l.isAlone.Store(l.machine.IsAlone())
 	l.byWall.Store(l.machine.FenceByWall())
 	l.byStore.Store(int64(l.machine.FenceByStore()))
 	for _, a := range actions {

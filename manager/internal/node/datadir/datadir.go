@@ -14,6 +14,7 @@ import (
 	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/internal/host/disk"
 	"github.com/regent/regent/internal/host/private"
+	"github.com/regent/regent/internal/host/procinfo"
 	"github.com/regent/regent/manager/internal/node/agent"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
@@ -48,6 +49,15 @@ func Open(path, node string, log *slog.Logger) (*Dir, error) {
 	}
 	lock, err := embedded.LockDir(path)
 	return &Dir{Path: path, Lock: lock, State: openState(path, node)}, err
+}
+
+// LockID names the lock of the directory. A copy or a snapshot has another name. It is empty if the system can't tell.
+func (d *Dir) LockID() policy.Lock {
+	boot, file := procinfo.BootID(), disk.FileID(d.Lock)
+	if boot == "" || file == "" {
+		return ""
+	}
+	return policy.Lock(boot + "/" + file)
 }
 
 // Load reads the state file and the journal.

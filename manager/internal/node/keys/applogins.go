@@ -103,7 +103,7 @@ func (l *AppLogins) ForGo(ctx context.Context, s *run.Start) error {
 	return nil
 }
 
-// ForFunction gives the login of a run.StandIn to its function. That runs in another process, which knows only the URL.
+// ForFunction gives its login to a function whose node runs in another process. The function's process knows only the URL.
 func (l *AppLogins) ForFunction(ctx context.Context, s *run.Start, url string) {
 	l.give(ctx, s, route{url: url, mark: relay.Mark})
 }

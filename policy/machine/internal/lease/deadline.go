@@ -13,7 +13,8 @@ import (
 //
 //   - a registration or renewal that the store has acknowledged (Renewed);
 //   - a pulse that all witnesses have answered (Answered), or that needs no witness (Pulse). Pulses count only for
-//     Lease.PulsesFor after that renewal, and only while pulsesCount holds.
+//     Lease.PulsesFor after that renewal, and only while pulsesCount holds;
+//   - a moment at which no other node could run the apps (NoteAlone).
 //
 // The time of an answer never counts, because other nodes may have begun their wait before it.
 // That is the long lease. A short lease can only hold the deadline back (short.go).
@@ -58,6 +59,16 @@ func (l *State) Renewed(now clock.Instant, r Renewal) {
 	s.rest = newRest(r.Sent.At, l.terms)
 	s.long.advance(r.Sent.add(l.terms.Fence()))
 	l.moveDeadline(r.Sent.add(now.Sub(r.Sent.At)))
+}
+
+// NoteAlone moves the deadline, even if it has passed. A session that the store has lost still ends, so that a new one can begin.
+func (l *State) NoteAlone(now Moment) {
+	s := &l.session
+	isLost := s.bucketGone || s.pulses.refused == s.rev
+	if s.deadline.At != 0 && !isLost {
+		s.long.advance(now.add(l.terms.Fence()))
+		l.moveDeadline(now)
+	}
 }
 
 // Refused is called if the store has refused a renewal that expected this revision. It may have lost the session.

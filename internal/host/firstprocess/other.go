@@ -1,0 +1,6 @@
+//go:build !linux
+
+package firstprocess
+
+// Main does nothing on this system.
+func Main() {}

@@ -1,0 +1,9 @@
+//go:build !linux
+
+package main
+
+import "context"
+
+func startWorkers(context.Context) {}
+
+func changeUser() {}

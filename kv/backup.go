@@ -139,6 +139,8 @@ func (s *Store) merge(now message, e Entry) (value []byte, r Restored, err error
 		value, err = policy.EncodeJSON(GlobalName{Name: old.Name, Epoch: old.Epoch + policy.RestoreGap})
 	case now.value() == nil && s.jobs.has(e.Key):
 		return s.restoredJob(e)
+	case now.value() == nil && isSingletonJob(e.Key):
+		return s.restoredSingletonJob(e)
 	case now.value() == nil && s.stamps.has(e.Key):
 		return s.restoredStamps(e)
 	case now.value() == nil:

@@ -42,7 +42,7 @@ func (s *Store) forgetSingleton(ctx context.Context, name policy.App) (refusal s
 	case err != nil:
 		return "", wrap(err, "read the singletons")
 	case stored.Record == nil && m.Seq == 0:
-		return fmt.Sprintf("%s has not run under regent run. To forget a node, give its whole name, with @HOST. See: regent status", name), nil
+		return fmt.Sprintf("%s has not run under regent run or in a Go program. To forget a node, give its whole name, with @HOST. See: regent status", name), nil
 	case stored.Active():
 		return fmt.Sprintf("%s runs on %s. End all its candidates first. To list them, run: regent why %[1]s", name, stored.Record.Owner), nil
 	case s.missing(m) != nil:

@@ -39,9 +39,13 @@ func (s *Store) WatchedJob(app policy.App) *job.Record {
 // ReadJob asks the leader for the record of a job. The answer may be old, as that of Read. It fails with ErrNewer
 // if this version must leave the record alone.
 func (s *Store) ReadJob(ctx context.Context, app policy.App) (job.Stored, error) {
-	m, err := s.records.last(ctx, s.prefix+s.jobs.key(app))
+	return s.readJob(ctx, app, s.jobs.key(app))
+}
+
+func (s *Store) readJob(ctx context.Context, app policy.App, key string) (job.Stored, error) {
+	m, err := s.records.last(ctx, s.prefix+key)
 	if err != nil {
-		return job.Stored{}, wrap(err, "read %s", s.jobs.key(app))
+		return job.Stored{}, wrap(err, "read %s", key)
 	}
 	identity, err := s.records.last(ctx, s.prefix+identityKey)
 	id := parseIdentity(identity)
@@ -51,7 +55,7 @@ func (s *Store) ReadJob(ctx context.Context, app policy.App) (job.Stored, error)
 	found, err := s.jobs.decode(app, m)
 	var emptied job.Record // the record of a removed job
 	damaged := !found.usable && m.Seq != 0 && (json.Unmarshal(m.value(), &emptied) != nil || emptied.App != app || emptied.Schedule != "")
-	return job.Stored{Record: found.orNil(), Damaged: damaged, Rev: m.Seq, Bucket: policy.Identity(id.ID)}, wrap(err, "read %s", s.jobs.key(app))
+	return job.Stored{Record: found.orNil(), Damaged: damaged, Rev: m.Seq, Bucket: policy.Identity(id.ID)}, wrap(err, "read %s", key)
 }
 
 // WriteJob replaces the record of a job if it has the expected revision. The new revision is 0 unless the store

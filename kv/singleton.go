@@ -142,6 +142,10 @@ func (s *Store) listSingletons(byKey map[string]message, now time.Time) (all []c
 			stored := s.singleton(m)
 			stored.Age, stored.Written, stored.Forgotten = now.Sub(m.Time), policy.TimeOf(m.Time), byKey[key+forgottenSuffix].forgets(stored)
 			stored.Missing = s.missing(byKey[key+missingSuffix])
+			if stored.Record != nil {
+				found, _ := s.jobs.decode(stored.Record.Name, byKey[key+jobSuffix]) // a newer record is not usable either
+				stored.Job = found.orNil()
+			}
 			all = append(all, stored)
 		} else if missing := s.missing(m); missing != nil && byKey[singletonKey(missing.Name)].Seq == 0 { // the job has never run
 			all = append(all, candidate.Stored{Missing: missing})

@@ -24,8 +24,10 @@ const (
 
 const hintNewCommand = "to deploy a new command machine by machine, add --new-command. Otherwise use the same command everywhere, or another name"
 
-func (m *Machine) commandHash() string {
-	sum := sha256.Sum256([]byte(m.Command))
+func (m *Machine) commandHash() string { return hashOf(m.Command) }
+
+func hashOf(command string) string {
+	sum := sha256.Sum256([]byte(command))
 	return hex.EncodeToString(sum[:8])
 }
 

@@ -43,7 +43,7 @@ func (r Record) crashesSoFar() crashes {
 // crashLoop continues the words "NAME is", or is empty.
 func (r Record) crashLoop(now policy.Time) string {
 	if n := r.Crashes.recent(now); n >= loopMin {
-		return fmt.Sprintf("in a crash loop: the command has failed %d times in a row. See: regent events", n)
+		return fmt.Sprintf("in a crash loop: the %s has failed %d times in a row. See: regent events", r.noun(), n)
 	}
 	return ""
 }

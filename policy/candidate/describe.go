@@ -31,6 +31,7 @@ func Describe(all []Stored, now policy.Time) (apps []status.App) {
 			apps = append(apps, describe(s, now))
 		}
 	}
+	status.ShortenJobs(apps)
 	return apps
 }
 
@@ -73,11 +74,14 @@ func describe(s Stored, now policy.Time) status.App {
 			add(standby.Node, standing, cmp.Or(standby.Command, r.Command))
 		}
 	case r.Last.Outcome != "":
-		a.LastExit = &status.Exit{Node: r.Last.Node, Time: r.Since, Epoch: r.Epoch, Reason: "the command " + r.Last.Text}
+		a.LastExit = &status.Exit{Node: r.Last.Node, Time: r.Since, Epoch: r.Epoch, Reason: fmt.Sprintf("the %s %s", r.noun(), r.Last.Text)}
 		a.Ended = r.Last.Outcome == Succeeded && !r.Last.Requested && r.Window == 0 // a job has a window
 		if r.Last.Outcome != Succeeded {
 			a.LastExit.Status = -1 // the record has the exit code only in the text
 		}
+	}
+	if schedule := r.program().Schedule; schedule.IsSet() {
+		a.Job = status.NewJob(schedule, s.Job, a.Wanted, now)
 	}
 	return a
 }
@@ -86,6 +90,9 @@ func describe(s Stored, now policy.Time) status.App {
 func (s Stored) Conflict() string {
 	if s.Age = slew.Elapsed(s.Age); !s.Active() {
 		return ""
+	}
+	if s.Record.noun() == aFunction {
+		return fmt.Sprintf("%s already runs as a function of a Go program, on %s. Remove it from that program first, or give the app another name", s.Record.Name, s.Record.Owner)
 	}
 	return fmt.Sprintf("%s already runs under regent run, on %s. End all its candidates first, or give the app another name", s.Record.Name, s.Record.Owner)
 }

@@ -27,12 +27,19 @@ func (s Stored) failure() (_ failure, failed bool) {
 		missed := s.Written.Add(policy.NewLease(time.Duration(r.TTL), 0).Renew)
 		return failure{r.Owner, missed, fmt.Sprintf("%s has stopped renewing its lease, and no other candidate has taken over", r.Owner), true}, true
 	case r.Last.Outcome == Succeeded, r.Last.WasRequested():
+	case s.isRemoved():
 	case r.Last.Node != "":
-		return failure{r.Last.Node, r.Since, fmt.Sprintf("on %s, the command %s", r.Last.Node, r.Last.Text), r.Last.Outcome == Killed}, true
+		return failure{r.Last.Node, r.Since, fmt.Sprintf("on %s, the %s %s", r.Last.Node, r.noun(), r.Last.Text), r.Last.Outcome == Killed}, true
 	case r.From != "": // a standby has claimed, but has started nothing
 		return failure{r.From, r.Since, fmt.Sprintf("%s has lost its lease, and no other candidate has taken over", r.From), true}, true
 	}
 	return failure{}, false
+}
+
+// isRemoved reports whether a deploy has removed a function that was crashing. A replica that had it would have called it again by now.
+func (s Stored) isRemoved() bool {
+	r := s.Record
+	return r.program().Replica.isSet() && r.Last.Outcome == Failed && s.Age > crashGap
 }
 
 // WasRequested reports whether somebody has stopped the run.

@@ -23,6 +23,10 @@ type Config struct {
 	NewCommand bool        // this candidate and those with other commands accept each other
 	Votes      func() bool // reports whether a voter would end with this candidate; may be nil
 
+	Replica  *Replica        // nil unless the candidate belongs to a regent.Cluster
+	Schedule policy.Schedule // of a replica's function; only for people
+	Grace    time.Duration   // the least Warning; see SetGrace
+
 	Clock string // two processes have the same Clock if their Time.Boot is comparable
 	NewID func() string
 }
@@ -32,7 +36,17 @@ func NameOf(pid int, host string) node.Name { return node.Name(fmt.Sprintf("pid%
 
 // Warning returns how long before the deadline a command can ask to be warned. The rest of the lease must
 // outlast an election in the store.
-func (c *Config) Warning() time.Duration { return c.Lease.Fence() / 4 }
+func (c *Config) Warning() time.Duration { return max(c.Lease.Fence()/4, c.Grace) }
+
+// SetGrace makes the Warning at least this long. Renewals and requests must fit into the rest of the lease.
+func (c *Config) SetGrace(grace time.Duration) {
+	c.Grace = grace
+	rest := policy.NewLease(c.usefulLease(), 0)
+	c.Lease.Renew, c.Lease.Request = rest.Renew, rest.Request
+}
+
+// usefulLease returns the lease that would leave as much time before the Warning, if there were no Grace.
+func (c *Config) usefulLease() time.Duration { return min(c.Lease.TTL, (c.Lease.TTL-c.Grace)*4/3) }
 
 // Time is one reading of both clocks of a machine.
 type Time struct {
@@ -74,6 +88,15 @@ type Reconnected struct{}
 // Started says that the command runs.
 type Started struct{ At time.Duration }
 
+// Returned gives the latest result of a replica's function. The record keeps it for all replicas.
+type Returned struct {
+	Ended policy.Time `json:"ended"`
+	Error string      `json:"error,omitempty"` // empty: a success
+}
+
+// Happened is an event of a replica's job, for the history.
+type Happened struct{ Event audit.Event }
+
 // Ended says that nothing of a Start is left.
 type Ended struct {
 	Outcome Outcome // empty: the command could not start
@@ -113,6 +136,8 @@ type Hello struct {
 	NewCommand bool   `json:"new_command,omitempty"`
 	Refused    bool   `json:"refused,omitempty"` // the sender only votes
 	Shown      string `json:"shown,omitempty"`   // the command, for the status. Unlike Text, it makes no candidate of 0.2.0 end
+
+	Replica ReplicaID `json:"replica,omitzero"`
 }
 
 // Action is something that the caller of Step must do.
@@ -169,6 +194,8 @@ func (Wrote) input()       {}
 func (Changed) input()     {}
 func (Reconnected) input() {}
 func (Started) input()     {}
+func (Returned) input()    {}
+func (Happened) input()    {}
 func (Ended) input()       {}
 func (Stop) input()        {}
 func (Hello) input()       {}

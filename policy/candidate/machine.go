@@ -32,6 +32,7 @@ type Machine struct {
 	startedAt time.Duration // of the last run
 	endedAt   time.Duration // the same
 	rivals    rivals
+	restarts  restarts
 	refusal   *refusal // nil: not refused
 
 	stopping bool
@@ -55,11 +56,17 @@ type request struct {
 	reported     bool          // the operator knows of the outage
 	writesFail   bool          // the last write has failed, and the record has not changed since; a full store still answers a Look
 	backAt       time.Duration // when the last outage ended
+
+	workedAt, failedAt time.Duration // the last sign that the store works, and the last failed request
 }
 
 // New returns a candidate that knows nothing yet. Call Step at once.
 func New(c Config, now Time) *Machine {
-	return &Machine{Config: c, born: now.Boot, view: view{longest: c.Lease.TTL}}
+	m := &Machine{Config: c, born: now.Boot, view: view{longest: c.Lease.TTL}}
+	if c.Replica != nil {
+		c.Replica.candidates[c.Name] = m
+	}
+	return m
 }
 
 // Step applies the inputs, and returns what to do. Call it after each input, and at the time that Wake returns.
@@ -111,6 +118,10 @@ func (m *Machine) apply(in Input) {
 		m.heard(in)
 	case Started:
 		m.emit(audit.Event{Type: audit.AppStarted, Run: uint64(m.claim.Epoch)}, in.At)
+	case Returned:
+		m.claim.noteResult(in)
+	case Happened:
+		m.emit(in.Event, m.now.Boot)
 	case Ended:
 		m.commandEnded(in)
 	case Stop:
@@ -141,7 +152,7 @@ func (m *Machine) decide() {
 		return
 	}
 	if m.mayAsk() && m.reached(m.request.lookAt) {
-		m.request.lookAt = m.now.Boot + 2*m.Lease.Renew // an announcement postpones this
+		m.request.lookAt = m.now.Boot + m.lookEvery(0) // an announcement postpones this
 		m.ask(nil)
 	}
 	if r := &m.request; r.open && m.view.bucket == "" && r.failingSince == 0 && m.reached(r.sent.Boot+m.outagePatience()) {
@@ -208,6 +219,7 @@ func (m *Machine) answered(failure string) bool {
 		return true
 	}
 	r.failingSince = cmp.Or(r.failingSince, r.sent.Boot)
+	r.failedAt = m.now.Boot
 	r.lookAt, r.alt, r.retryAt = 0, !r.alt, m.now.Boot+retryPause
 	if m.now.Boot-r.failingSince >= m.outagePatience() && !r.reported {
 		r.reported = true
@@ -235,10 +247,13 @@ func (m *Machine) storeWorks() {
 		r.backAt = m.now.Boot
 	}
 	r.failingSince, r.reported, r.writesFail = 0, false, false
+	r.workedAt = m.now.Boot
 }
 
 func (m *Machine) outageEffect() string {
 	switch {
+	case m.runs() && m.noun() == aFunction:
+		return "If that lasts until the lease ends, the function is stopped"
 	case m.runs():
 		return "If that lasts until the lease ends, the command is killed"
 	case m.claim != nil && m.claim.unrecorded:

@@ -20,6 +20,15 @@ type claim struct {
 	giveUpAt time.Duration // in the state releasing
 
 	unrecorded bool // a job has ended; another candidate repeats it unless the store gets the result
+	hasNews    bool // the other replicas don't know the last result yet
+}
+
+func (c *claim) noteResult(r Returned) {
+	r.Error = shown(r.Error)
+	if r != c.Program.Last {
+		c.Program.Last = r
+		c.hasNews = true
+	}
 }
 
 type claimState int
@@ -111,10 +120,11 @@ func (m *Machine) renew() {
 	}
 	m.reached(m.now.Boot + pauseCheck)
 	every := m.Lease.Renew
-	if m.rivals.changed || v.doubted || v.outdated() {
+	if m.rivals.changed || c.hasNews || v.doubted || v.outdated() {
 		every = min(every, turn)
 	}
 	if m.mayWrite() && m.reached(c.renewed.Boot+every) {
+		c.hasNews = false
 		m.ask(m.renewal())
 	}
 }
@@ -137,18 +147,21 @@ func (m *Machine) commandEnded(e Ended) {
 		m.claim.From = "" // the next claim must not report that failover again
 	}
 	switch {
+	case e.Outcome == Failed && m.Replica != nil && !e.Requested:
+		m.restarts.crashed(m.startedAt, m.now.Boot)
+		m.warn("%s: the function %s. Another replica may take over, and this one waits for %v", m.Name, e.Text, m.restarts.pause)
 	case e.Outcome != Killed:
 		m.endWith(End{Reason: Finished})
 	case m.ending != nil:
 	case m.Job.Skip || m.stopping:
-		m.endWith(End{Reason: GaveUp, Text: fmt.Sprintf("%s: the command %s", m.Name, e.Text)})
+		m.endWith(End{Reason: GaveUp, Text: fmt.Sprintf("%s: the %s %s", m.Name, m.noun(), e.Text)})
 	case m.Job.Once && m.Job.ReadsInput:
 		m.endWith(End{
 			Reason: GaveUp, Text: fmt.Sprintf("%s: the command %s. It may have read its input, so this process can't run it again", m.Name, e.Text),
 			Hint: "another candidate runs the job. If there is none, run this line again",
 		})
 	default:
-		m.warn("%s: the command %s. This process stands by again", m.Name, e.Text)
+		m.warn("%s: the %s %s. This process stands by again", m.Name, m.noun(), e.Text)
 		m.rivals.helloAt = 0
 	}
 	m.release(e.Result(m.Self))
@@ -229,7 +242,7 @@ func (m *Machine) reportClaim() {
 }
 
 func (m *Machine) reportEnd(e Ended) {
-	end := audit.Event{Type: audit.AppExited, Run: uint64(m.claim.Epoch), Detail: "the command " + e.Text}
+	end := audit.Event{Type: audit.AppExited, Run: uint64(m.claim.Epoch), Detail: fmt.Sprintf("the %s %s", m.noun(), e.Text)}
 	switch {
 	case e.Outcome == "":
 		end.Type = audit.AppStartFailed

@@ -1,5 +1,5 @@
 // Package candidate (not for users) decides which of several processes runs a singleton. A singleton is a command of
-// "regent run", or a function of package manager/singleton. Each such process is a candidate.
+// "regent run", or a function in Go: of package manager/singleton, or of a regent.Cluster with Conn. Each such process is a candidate.
 //
 // Candidates need no configuration, no disk and no node. They share one record in the store, which is both
 // the lease and the claim. docs/dev/singleton.md has the rules, and says why they are safe.
@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/job"
 	"github.com/regent/regent/policy/node"
 )
 
@@ -52,6 +53,20 @@ type Record struct {
 type ownProgram struct {
 	Name  string       `json:"name,omitempty"` // empty: a function in Go
 	Epoch policy.Epoch `json:"epoch"`
+
+	// Only a replica writes the rest.
+	Self     string          `json:"self,omitempty"` // the field Self of its program
+	Replica  ReplicaID       `json:"replica,omitzero"`
+	Schedule policy.Schedule `json:"schedule,omitzero"`
+	Last     Returned        `json:"last,omitzero"` // a claim of a replica keeps it
+}
+
+// program returns the program of the last claim. It is empty if that candidate has not named one.
+func (r *Record) program() ownProgram {
+	if r.Program.Epoch != r.Epoch {
+		return ownProgram{}
+	}
+	return r.Program
 }
 
 // Term names a time in which the store has certainly lost no write: one run of a single server, or the time of one
@@ -98,10 +113,11 @@ type Stored struct {
 	// Age is the time since the write, by the clock of the NATS server. It never gives a right to run.
 	Age time.Duration
 
-	// Only a list of all singletons has these three. They are for people.
+	// Only a list of all singletons has the rest. It is for people.
 	Written   policy.Time
 	Forgotten bool // by "regent forget", since the write
 	Missing   *Missing
+	Job       *job.Record // of a replica's job
 }
 
 // Overdue reports whether the owner seems to have stopped renewing its lease.

@@ -77,6 +77,9 @@ func (m *Machine) answerSoon() { m.rivals.helloAt = min(m.rivals.helloAt, m.riva
 func (m *Machine) hello() Hello {
 	h := Hello{Node: m.Self, Process: m.Process, Priority: m.Priority, Age: policy.Duration(m.now.Boot - m.born), Command: m.commandHash(), Runs: m.runs()}
 	h.NewCommand, h.Refused = m.NewCommand, m.refusal != nil
+	if m.Replica != nil {
+		h.Replica = m.Replica.id
+	}
 	if h.Refused || m.mixed() {
 		h.Shown = shown(m.Command)
 	}
@@ -108,6 +111,9 @@ func (m *Machine) sayGoodbye() {
 // myTurn reports whether this candidate may claim a record that has been free since the given time. The best
 // candidate claims at once. If it does not, the others say that they live, and the best of those claims.
 func (m *Machine) myTurn(free time.Duration) bool {
+	if m.Replica != nil {
+		return m.myShare()
+	}
 	all := &m.rivals
 	if last := m.view.Record; last != nil { // the last owner has ended or failed
 		all.known = slices.DeleteFunc(all.known, func(r rival) bool { return r.Process == last.Process })

@@ -29,6 +29,7 @@ func (m *Machine) standBy() {
 	case !m.reached(v.freeAt()):
 		m.explainWait()
 	case m.awaitsResult(), m.startedAt != 0 && !m.reached(m.startedAt+startsApart):
+	case !m.reached(m.restarts.at):
 	case m.myTurn(v.freeAt()):
 		m.sendClaim()
 	}
@@ -45,7 +46,7 @@ func (m *Machine) explainWait() {
 	case v.explained == v.freeAt():
 	case v.Record != nil && v.Record.Owner != "":
 		v.explained = v.freeAt()
-		m.note("%s: %s does not renew its lease. Waiting %v, until its command is certainly dead", m.Name, v.Record.Owner, left)
+		m.note("%s: %s does not renew its lease. Waiting %v, until its %s is certainly dead", m.Name, v.Record.Owner, left, m.noun())
 	case v.doubted && v.bucketAt+v.longest < m.now.Boot:
 		v.explained = v.freeAt()
 		m.note("%s: its record was deleted or damaged. Waiting %v (up to one lease), in case an old instance still runs", m.Name, left)
@@ -67,7 +68,7 @@ func (m *Machine) sendClaim() {
 	if m.Job.Once || m.Job.Skip {
 		c.Window = policy.Duration(max(m.Job.Window, time.Millisecond)) // the status knows a job by its window
 	}
-	c.Program = ownProgram{shown(m.Program), c.Epoch}
+	c.Program = m.ownProgram(c.Epoch)
 	if m.NewCommand {
 		c.NewCommand = c.Command
 	}
@@ -80,6 +81,18 @@ func (m *Machine) sendClaim() {
 	c.sent, c.deadline = m.now, m.now.Boot+m.Lease.Fence()
 	c.renewed, m.claim = m.now, c
 	m.ask(m.renewal())
+}
+
+func (m *Machine) ownProgram(epoch policy.Epoch) ownProgram {
+	p := ownProgram{Name: shown(m.Program), Epoch: epoch}
+	if m.Replica == nil {
+		return p
+	}
+	p.Replica, p.Self, p.Schedule = m.Replica.id, m.Replica.self, m.Schedule
+	if old := m.view.Record; old != nil {
+		p.Last = old.program().Last
+	}
+	return p
 }
 
 // failedOwner returns the candidate that has lost the record, or "" if the last run has ended in order.

@@ -16,6 +16,7 @@ type view struct {
 	// doubted means that the record may hide an owner: it is damaged, lost, older than before, or from another bucket.
 	doubted  bool
 	wentBack bool // the last read was old, or the store has lost a write
+	sawOwner bool // at any time
 
 	bucket    policy.Identity // empty before the first Look
 	bucketAt  time.Duration   // no candidate has renewed a lease in an earlier bucket after this time
@@ -92,6 +93,7 @@ func (m *Machine) adopt(s Stored, lost bool) {
 		v.doubted = lost || s.Rev > 0 || v.high > 0
 		return
 	}
+	v.sawOwner = v.sawOwner || s.Record.Owner != ""
 	v.doubted = lost || s.Record.Bucket != v.bucket
 	if !v.doubted { // its writer has waited for the owner from an earlier bucket, or is that owner
 		v.slewWait = 0
@@ -107,8 +109,9 @@ func (m *Machine) changed(s Stored) {
 		r.lookAt = 0
 	case s.Rev > v.Rev:
 		m.adopt(s, false)
+		r.workedAt = m.now.Boot
 		if r.lookAt != 0 {
-			r.lookAt = m.now.Boot + 2*max(m.Lease.Renew, time.Duration(s.Record.TTL)/6)
+			r.lookAt = m.now.Boot + m.lookEvery(time.Duration(s.Record.TTL)/6)
 		}
 		if m.runs() { // renewals can succeed in a new bucket, and only a Look shows that
 			r.lookAt = min(r.lookAt, v.contactAt+m.Lease.TTL)

@@ -51,6 +51,8 @@ type Facts struct {
 	Bar      string // why no run may mount the job's disks, and what to do; empty: they are free
 	Awaits   string // what else a run lacks now, such as an app in "after"; empty: nothing
 	Retry    Retry
+
+	NoCommands bool // the job has no node, so no advice may name a command for it
 }
 
 func (f Facts) allowRun() bool { return !f.Held && f.Bar == "" && f.Awaits == "" }
@@ -203,12 +205,16 @@ func (t *Timer) whyOverdue(f Facts) string {
 	switch r, late := &t.record, f.Now.Sub(t.record.Next) > Grace; {
 	case t.running && late && !r.hasRun():
 		return fmt.Sprintf("the run due at %s waits, because a process of an earlier run can't be killed. See: regent why %s", stamp(r.Next), t.app)
+	case t.running && late && f.NoCommands:
+		return fmt.Sprintf("the run due at %s waits, because %s is still under way. To end that one, stop %s", stamp(r.Next), r.Run.Name(), t.self)
 	case t.running && late:
 		return fmt.Sprintf("the run due at %s waits, because %s is still under way. To end that one, run: regent restart %s", stamp(r.Next), r.Run.Name(), t.app)
 	case f.Bar != "" && r.Next <= f.Now:
 		return fmt.Sprintf("the run due at %s waits: %s", stamp(r.Next), f.Bar)
 	case f.Awaits != "" && late:
 		return fmt.Sprintf("the run due at %s waits, because %s", stamp(r.Next), f.Awaits)
+	case r.isAhead(f.Now) && f.NoCommands:
+		return fmt.Sprintf("nothing runs before %s, because a clock was ahead, or the clock of %s is behind. Correct the clocks", stamp(r.Next), t.self)
 	case r.isAhead(f.Now):
 		return fmt.Sprintf("nothing runs before %s, because a clock was ahead, or this node's clock is behind. Correct the clocks, then run: regent reset %s", stamp(r.Next), t.app)
 	}

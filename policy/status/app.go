@@ -88,7 +88,7 @@ type App struct {
 
 	CopyRound appdata.Round `json:"copy_round,omitzero"` // set while a move waits for a copy
 
-	Singleton bool `json:"singleton,omitempty"` // "regent run" runs the app; its nodes are the candidates
+	Singleton bool `json:"singleton,omitempty"` // "regent run" or a Go program without a node runs the app; its nodes are the candidates
 
 	Wanted    bool          `json:"wanted"`               // the app should run: it was started, and neither stopped nor ended without an error
 	Ended     bool          `json:"ended,omitempty"`      // the app has ended by itself, and stays stopped until a start
@@ -107,6 +107,17 @@ type App struct {
 
 // Local reports whether the app is not distributed: it runs on every node where it is started.
 func (a *App) Local() bool { return len(a.Nodes) == 0 && !a.Singleton }
+
+// IsFunction reports whether the app is a singleton in a Go program.
+func (a *App) IsFunction() bool { return a.Singleton && a.What != nil && a.What.Kind == standby.InGo }
+
+// RunBy names what runs a singleton, in a sentence.
+func (a *App) RunBy() string {
+	if a.IsFunction() {
+		return "a Go program"
+	}
+	return "regent run"
+}
 
 // Rank returns the place of a node in the app's list, or -1. Nodes of equal priority share a place.
 func (a *App) Rank(n node.Name) int {

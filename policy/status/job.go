@@ -26,17 +26,32 @@ const resultsMax = 500
 
 // AddJobs describes the apps with a schedule. recordOf returns nil for a job without a record.
 func (d *Document) AddJobs(specs []policy.Spec, recordOf func(policy.App) *job.Record, now policy.Time) {
-	var jobs []*Job
 	for i := range d.Apps {
 		a := &d.Apps[i]
 		if s := policy.FindSpec(specs, a.Name); s != nil && s.Schedule.IsSet() {
-			r := cmp.Or(recordOf(a.Name), &job.Record{})
-			j := &Job{Schedule: s.Schedule, Run: r.Run, Results: r.Results, LastSuccess: r.LastSuccess}
-			if a.ShouldRun() {
-				j.Next, j.Trouble = r.Next, r.Trouble
-				j.Overdue, j.ClockAhead = r.Next != 0 && now > r.Next.Add(job.Grace), r.Due > now.Add(job.Grace)
-			}
-			a.Job, jobs = j, append(jobs, j)
+			a.Job = NewJob(s.Schedule, recordOf(a.Name), a.ShouldRun(), now)
+		}
+	}
+	ShortenJobs(d.Apps)
+}
+
+// NewJob describes a job by its record, which may be nil. A job that should not run has no next time and no trouble.
+func NewJob(s policy.Schedule, r *job.Record, shouldRun bool, now policy.Time) *Job {
+	r = cmp.Or(r, &job.Record{})
+	j := &Job{Schedule: s, Run: r.Run, Results: r.Results, LastSuccess: r.LastSuccess}
+	if shouldRun {
+		j.Next, j.Trouble = r.Next, r.Trouble
+		j.Overdue, j.ClockAhead = r.Next != 0 && now > r.Next.Add(job.Grace), r.Due > now.Add(job.Grace)
+	}
+	return j
+}
+
+// ShortenJobs drops old results and shortens reasons, so that the jobs of these apps fit into a document.
+func ShortenJobs(apps []App) {
+	var jobs []*Job
+	for _, a := range apps {
+		if a.Job != nil {
+			jobs = append(jobs, a.Job)
 		}
 	}
 	var reasons []*string

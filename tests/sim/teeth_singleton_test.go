@@ -10,6 +10,11 @@ func singletonTooth(name, by, file, old, broken string) tooth {
 	return tooth{name: "singleton " + name, by: by, singleton: true, edits: []edit{{inCandidate + file, old, broken}}}
 }
 
+// spreadTooth is a bug in the choice of a replica.
+func spreadTooth(name, by, file, old, broken string) tooth {
+	return tooth{name: "singleton spread: " + name, by: by, pkg: "tests/sim/singleton", edits: []edit{{inCandidate + file, old, broken}}}
+}
+
 // The numbers are those of the rules in docs/dev/singleton.md.
 var singletonTeeth = []tooth{
 	singletonTooth("1: a record from another bucket is trusted", twoAtOnce, "view.go", "lost || s.Record.Bucket != v.bucket", "lost"),
@@ -42,4 +47,10 @@ var singletonTeeth = []tooth{
 	singletonTooth("deploy: an old candidate does not accept a new one", "deploy", "commands.go", " && !h.NewCommand", ""),
 	singletonTooth("order: the lowest priority goes first", "order", "rivals.go", "b.Priority, a.Priority", "a.Priority, b.Priority"),
 	singletonTooth("order: a late hello counts for ever", "order", "rivals.go", "all.known[i] = r", "all.known[i].Hello, all.known[i].heardAt = h, m.now.Boot"),
+	spreadTooth("the first replica does not wait for the others", "TestSpreadOfNewReplicas", "spread.go", "max(m.view.freeAt(), m.born+gatherFor)", "m.view.freeAt()"),
+	spreadTooth("a cold start has no patience", "TestSpreadOfNewReplicas", "spread.go", "m.plannedAt() + gatherFor + m.Lease.TTL/4", "m.plannedAt()"),
+	spreadTooth("running functions don't count", "TestSpreadMovesAFunctionOnceInADeploy", "spread.go", "load[m.view.Record.program().Replica]++", ""),
+	spreadTooth("the oldest replica goes first", "TestSpreadMovesAFunctionOnceInADeploy", "replica.go", "b.Began, a.Began", "a.Began, b.Began"),
+	spreadTooth("a dead replica stays in the plan", "TestSpreadPassesOverADeadReplica", "spread.go", "r.heardAt < due", "false"),
+	spreadTooth("a function stays where it has crashed", "TestACrashedFunctionIsCalledAgain", "spread.go", "lastOwner = r.Process", ""),
 }

@@ -57,16 +57,21 @@ func (w *world) until(p *process, boot time.Duration) time.Duration {
 func (w *world) spawn(command string, offset time.Duration) {
 	id := w.newID()
 	p := &process{drift: oneOf(w, -1000, 1000, w.upTo(2000)-1000), offset: offset, born: w.now}
-	p.Machine = candidate.New(candidate.Config{
+	w.add(p, candidate.Config{
 		Name: "work", Self: candidate.NameOf(w.ids, "host"), Process: policy.Nonce(id), Command: command, Priority: oneOf(w, 0, 0, 1, 2),
 		Lease: policy.NewLease(oneOf(w, w.leases...), 0), Job: w.job, Clock: id, NewID: w.newID,
 		NewCommand: w.newCommand, Votes: func() bool { return w.peers },
-	}, w.clock(p))
+	})
+}
+
+// add starts a candidate.
+func (w *world) add(p *process, c candidate.Config) {
+	p.Machine = candidate.New(c, w.clock(p))
 	if len(w.living) == 0 {
 		w.idleSince = w.now
 	}
 	w.living = append(w.living, p)
-	w.log("%s starts: %q, priority %d, lease %v", p.Self, command, p.Priority, p.Lease.TTL)
+	w.log("%s starts: %q, priority %d, lease %v", p.Self, p.Command, p.Priority, p.Lease.TTL)
 	w.step(p)
 }
 

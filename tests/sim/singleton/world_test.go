@@ -27,6 +27,8 @@ type world struct {
 
 	peers, newCommand bool // for the next candidates: they have a voter, and Config.NewCommand
 
+	extraWait time.Duration // how much longer than other candidates a replica may wait for its turn
+
 	living []*process
 	store
 
@@ -84,7 +86,9 @@ func (w *world) disturb(d time.Duration) { w.quietAt = max(w.quietAt, w.now+d) }
 func (w *world) troubled() bool { return w.now < w.stormUntil && w.chance(w.trouble) }
 
 // takeoverMax is the longest time without a run, if there is no fault.
-func (w *world) takeoverMax() time.Duration {
+func (w *world) takeoverMax() time.Duration { return w.plainTakeoverMax() + w.extraWait }
+
+func (w *world) plainTakeoverMax() time.Duration {
 	if w.peers { // a refused candidate first asks who is left
 		return w.lease + w.lease/3 + 1500*time.Millisecond
 	}

@@ -5,6 +5,10 @@
 //	c.Go("billing", func(ctx context.Context, s regent.Start) error { … })
 //	err := c.Run(ctx)
 //
+// If you have a NATS with JetStream, set Conn instead. The processes then need no list and no disk, and may come and go:
+//
+//	c := regent.Cluster{Conn: nc, Self: podAddress}
+//
 // The import changes nothing, and the program stays one process, unless it calls [Main].
 // A function that has not returned when the lease ends, ENDS THE PROGRAM: see [Cluster.OnLate].
 //
@@ -28,6 +32,7 @@ import (
 
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/manager/peer"
+	"github.com/regent/regent/manager/singleton/replica"
 	"github.com/regent/regent/manager/unstable"
 	"github.com/regent/regent/policy/applying/program"
 )
@@ -38,14 +43,24 @@ import (
 // their variables and their init functions. So don't call Main if one of them opens a port or a database, or starts work.
 // The child never returns from Main. As process 1 of a container, Main also starts the program again at once, and stays as a small parent.
 //
-// Main does nothing off Linux.
+// Main does nothing off Linux, and shortens nothing for a Cluster with Conn.
 func Main() { peer.Main() }
 
 // Cluster is this program's part in a cluster. Set the fields, add functions with Go and Cron, and call Run.
 // Its methods may be called from any goroutine. After the first call, don't change or copy it.
 type Cluster struct {
-	// Self is this program's entry in Peers.
+	// Self is this program's entry in Peers. With Conn it is any text of up to 255 bytes, such as the address at which
+	// the other replicas reach this one. The default is then the host name.
 	Self string
+
+	// Conn is a connection to your own NATS with JetStream. It replaces Peers, Cookie and Dir. Each process that runs the program
+	// is then a replica, and all that this package says of a peer holds for it. The functions spread over the replicas, and stay
+	// where they are. Programs in one NATS account share the names of their functions.
+	//
+	// Connect with nats.MaxReconnects(-1) and nats.IgnoreAuthErrorAbort(), and close Conn only after Run has returned.
+	// If its server stops answering, Run makes Conn reconnect.
+	Conn *nats.Conn
+
 	// Peers has the host names or IP addresses of all machines that run the program: one, or at least three. A function runs on
 	// the first peer that is up. A peer may have a port, as in "10.0.0.1:5001" or "[::1]:5001"; the default is 4222.
 	// Each peer also listens on its port plus 2000.
@@ -57,6 +72,7 @@ type Cluster struct {
 
 	// Lease is how long the other peers wait before they take the functions of a lost peer. It must be at least 3 s longer
 	// than Grace. Default: 20 s, or 6 s after Main; a larger Grace adds to that. On Linux, a Lease below 10 s needs Main.
+	// With Conn the default is 20 s, or 15 s more than Grace. A shorter Lease may not outlast an election of your NATS servers.
 	Lease time.Duration
 	// Grace is the least time that a function has to return when its peer can't renew the lease.
 	// Default: 2 s, or down to 1 s if Lease has no room for that.
@@ -88,6 +104,8 @@ type running struct {
 	stops <-chan struct{} // closed when the context of Run ends
 	state atomic.Pointer[program.State]
 	url   atomic.Pointer[string] // of the server that the node uses; nil or empty: it has none yet
+
+	replica *replica.Replica // with Conn, it replaces state and url
 }
 
 // Start describes one call of a function. Most functions need only the first two fields.
@@ -99,7 +117,7 @@ type Start struct {
 	Node      manager.NodeName  // this peer, as the command regent names it
 	StartType manager.StartType // why the function has come here
 	From      manager.NodeName  // the previous owner in a failover or takeover
-	NATS      *manager.NATS     // a login for an account that only this function uses
+	NATS      *manager.NATS     // a login for an account that only this function uses; nil with Conn
 }
 
 // Go adds a function that runs all the time, on one peer. It must work until its context ends, and then return.
@@ -185,7 +203,11 @@ func (c *Cluster) begin(r *running) (run func(context.Context) error, _ error) {
 		return nil, errors.New("regent: Run was called before. Make a new Cluster")
 	}
 	c.begun = true
-	run, err := c.asPeer(r)
+	prepare := c.asPeer
+	if c.Conn != nil {
+		prepare = c.asReplica
+	}
+	run, err := prepare(r)
 	if err = errors.Join(err, errors.Join(c.mistakes...)); err != nil {
 		c.endLocked()
 		return nil, err

@@ -29,6 +29,8 @@ var errEnded = errors.New("regent: Run has returned, so there is no NATS")
 // NATS makes a new connection to the NATS servers inside the peers. All such connections share one account, with all subjects,
 // streams and key-value buckets. The connection prefers this peer's own server, and reconnects until you close it or Run returns.
 //
+// With Conn, the new connection has the servers and the login of Conn, but none of its handlers.
+//
 // NATS waits until it is connected, or ctx ends. But if Run has not begun within a second, it returns a connection
 // that connects as soon as Run does.
 func (c *Cluster) NATS(ctx context.Context) (*nats.Conn, error) {
@@ -50,7 +52,27 @@ func (c *Cluster) NATS(ctx context.Context) (*nats.Conn, error) {
 	return nc, nil
 }
 
+// connect makes a connection that the end of Run closes.
 func (c *Cluster) connect() (*nats.Conn, error) {
+	dial := c.connectToPeers
+	if c.Conn != nil {
+		dial = c.connectLikeConn
+	}
+	nc, err := dial()
+	if err != nil {
+		return nil, err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.ended {
+		nc.Close()
+		return nil, errEnded
+	}
+	c.conns = append(slices.DeleteFunc(c.conns, (*nats.Conn).IsClosed), nc)
+	return nc, nil
+}
+
+func (c *Cluster) connectToPeers() (*nats.Conn, error) {
 	peers, cookie, err := c.settings()
 	if err != nil {
 		return nil, err
@@ -70,13 +92,6 @@ func (c *Cluster) connect() (*nats.Conn, error) {
 	if err != nil {
 		return nil, fmt.Errorf("regent: connect to NATS: %w", err)
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.ended {
-		nc.Close()
-		return nil, errEnded
-	}
-	c.conns = append(slices.DeleteFunc(c.conns, (*nats.Conn).IsClosed), nc)
 	return nc, nil
 }
 

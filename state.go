@@ -54,14 +54,24 @@ func (c *Cluster) State() State {
 // call it for each request.
 //
 // The answer can be out of date. Use it to route requests, and do exclusive work only inside the function.
-func (c *Cluster) Owner(name string) string { return c.known().Functions[name].Owner }
+func (c *Cluster) Owner(name string) string {
+	if r := c.running.Load(); r != nil && r.replica != nil {
+		return r.replica.Owner(name) // its whole state would cost more with each function
+	}
+	return c.known().Functions[name].Owner
+}
 
 func (c *Cluster) known() program.State {
 	r := c.running.Load()
-	if r == nil || r.state.Load() == nil {
-		return program.State{}
+	var s program.State
+	switch {
+	case r == nil:
+		return s
+	case r.replica != nil:
+		s = r.replica.State()
+	case r.state.Load() != nil:
+		s = *r.state.Load()
 	}
-	s := *r.state.Load()
 	s.Ready = s.Ready && !async.Closed(r.stops)
 	return s
 }

@@ -13,8 +13,8 @@
 // On Linux the kernel does the kill, so it also works if the process is frozen. On other systems the process
 // exits by itself, which a frozen process can't do. docs/run.md has the details.
 //
-// The kernel does not kill process 1 of a container. So there, a program with this package starts itself again as a
-// child, before main.
+// [Options].OnLate keeps the process alive instead. For several functions, times of cron or the name of the owner,
+// use a regent.Cluster with the field Conn.
 //
 // This package is meant for users.
 package singleton
@@ -30,9 +30,10 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/bus"
-	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/kv"
+	"github.com/regent/regent/manager/internal/app/late"
 	"github.com/regent/regent/manager/singleton/campaign"
+	"github.com/regent/regent/manager/singleton/function"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/candidate"
 )
@@ -63,6 +64,11 @@ type Options struct {
 	Priority int           // the standby with the highest priority takes over
 	Domain   string        // the JetStream domain, if there is one
 	Logger   *slog.Logger  // default: slog.Default()
+
+	// OnLate, if set, is called in place of the end of the process, when the function has not returned by the end of its lease.
+	// That gives up the promise of one instance: another process may start the function while this call still runs.
+	// So set it only if all that the function writes is fenced with the epoch. Run does not call the function again until it has returned.
+	OnLate func(name string)
 }
 
 // Run is like the function Run.
@@ -72,32 +78,23 @@ func (o Options) Run(ctx context.Context, nc *nats.Conn, name string, fn func(ct
 	if err := cmp.Or(badConfig, badCluster); err != nil {
 		return fmt.Errorf("singleton: %w", err)
 	}
-	config.Command, config.Priority = "a function in a Go program", o.Priority
+	config.Command, config.Priority = candidate.InGo, o.Priority
 	log := cmp.Or(o.Logger, slog.Default())
-	if !nc.Opts.AllowReconnect || nc.Opts.MaxReconnect >= 0 || !nc.Opts.IgnoreAuthErrorAbort {
-		log.Warn(name+": an outage of NATS or a refused login can close the connection, and end the singleton in this process",
-			"hint", "connect with nats.MaxReconnects(-1) and nats.IgnoreAuthErrorAbort()")
-	}
-	c := campaign.Options{Config: config, Conn: nc, Store: kv.Options{Cluster: string(cluster), Recreate: true}}
+	function.WarnOfClose(nc, log, "end the singleton "+name+" in this process")
+	c := campaign.Options{Config: config, Conn: nc, Store: kv.Options{Cluster: string(cluster), Recreate: true}, Note: function.NotesTo(log)}
 	if o.Domain != "" {
 		c.Store.APIPrefix = "$JS." + o.Domain + ".API"
 	}
-	c.Note = func(n candidate.Note) {
-		if n.Warning {
-			log.Warn(n.Text)
-		} else {
-			log.Info(n.Text)
-		}
-	}
-	f, err := newFunction(ctx, fn, config, log)
+	f := &caller{ctx: ctx, fn: fn}
+	work, err := function.New(function.Options{Config: config, Late: &late.Rule{Log: log, Instead: o.OnLate}, Lost: ErrLost, Body: f.call})
 	if err != nil {
 		return fmt.Errorf("singleton %s: %w", name, err)
 	}
-	defer f.close()
+	defer work.Close()
 	untilReturn, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	go leaveSilentServers(untilReturn, nc, max(config.Lease.TTL/10, time.Second))
-	switch end := campaign.Run(ctx, c, f); {
+	go function.LeaveSilentServers(untilReturn, nc, config.Lease.TTL)
+	switch end := campaign.Run(ctx, c, work); {
 	case end.Reason == candidate.Finished:
 		return f.result
 	case ctx.Err() != nil:
@@ -106,19 +103,5 @@ func (o Options) Run(ctx context.Context, nc *nats.Conn, name string, fn func(ct
 		return fmt.Errorf("singleton %s: %s (%s)", name, end.Text, end.Hint)
 	default:
 		return fmt.Errorf("singleton %s: %s", name, end.Text)
-	}
-}
-
-// leaveSilentServers makes nc reconnect if its server misses two pings. With its default settings, nats.go
-// would wait for four to six minutes.
-func leaveSilentServers(ctx context.Context, nc *nats.Conn, every time.Duration) {
-	unanswered := func() bool { return nc.IsConnected() && errors.Is(nc.FlushTimeout(every), nats.ErrTimeout) }
-	for misses := 0; async.Sleep(ctx, every); {
-		if misses++; !unanswered() {
-			misses = 0
-		} else if misses >= 2 && nc.IsConnected() { // one ping may time out because this process was frozen
-			misses = 0
-			_ = nc.ForceReconnect() // fails only if nc is closed
-		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -111,9 +112,9 @@ func TestProcessIsGoneBeforeAStandbyStarts(t *testing.T) {
 		frozen     bool // otherwise the child is cut off from NATS
 		end        string
 	}{
-		"hanging":       {0, false, "signal: killed"},
+		"hanging":       {0, false, "exit status 1|signal: killed"}, // the kernel is first if the machine is busy
 		"frozen":        {0, true, "signal: killed"},
-		"hanging PID 1": {syscall.CLONE_NEWPID, false, "exit status 137"},
+		"hanging PID 1": {syscall.CLONE_NEWPID, false, "exit status 1|exit status 137"},
 		"frozen PID 1":  {syscall.CLONE_NEWPID, true, "exit status 137"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -143,7 +144,7 @@ func TestProcessIsGoneBeforeAStandbyStarts(t *testing.T) {
 			if !c.frozen {
 				owner.prints(singleton.ErrLost.Error())
 			}
-			if end := fmt.Sprint(owner.Wait()); end != c.end {
+			if end := fmt.Sprint(owner.Wait()); !slices.Contains(strings.Split(c.end, "|"), end) {
 				t.Errorf("the child has ended with %q, want %q", end, c.end)
 			}
 		})

@@ -30,6 +30,7 @@ func is[T any](...T) {}
 func root(c *regent.Cluster, s regent.Start) {
 	is[string](c.Self, c.Cookie, c.Dir)
 	is[[]string](c.Peers)
+	is[*nats.Conn](c.Conn)
 	is[time.Duration](c.Lease, c.Grace)
 	is[*slog.Logger](c.Logger)
 	is[func(string, func(context.Context, regent.Start) error) error](c.Go)
@@ -59,5 +60,6 @@ func singletons(o singleton.Options) {
 	is[string](o.Cluster, o.Domain)
 	is[time.Duration](o.Lease)
 	is[int](o.Priority)
+	is[func(string)](o.OnLate)
 	is[*slog.Logger](o.Logger)
 }

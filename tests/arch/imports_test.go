@@ -75,7 +75,7 @@ var folders = []folder{
 	{"manager", "runs a node: joins all of the above", []string{"policy/...", "bus/...", "kv", "embedded", "manager/..."}},
 	{"manager/managertest", "runs a cluster inside the tests of users", []string{"policy/...", "bus/cred", "manager/..."}},
 	{"manager/peer", "runs the node of a Go program, inside it or in a child process", []string{"policy/...", "bus/...", "manager", "manager/unstable", app + "run", app + "late", node + "keys", samehost}},
-	{".", "is the front door for Go programs: wraps manager", []string{"policy/...", "bus/cred", "manager", "manager/peer", "manager/unstable"}},
+	{".", "is the front door for Go programs: wraps manager", []string{"policy/...", "bus/cred", "manager", "manager/peer", "manager/singleton/replica", "manager/unstable"}},
 	{"cmd/regent/...", "faces people", []string{"policy/...", "bus/...", "kv", "embedded", "manager/..."}},
 	{"packaging", "makes the packages", nil},
 }
@@ -103,7 +103,7 @@ var libraries = map[string][]string{
 	"github.com/coreos/go-systemd/v22/dbus":    {"manager/internal/resource/systemd", "manager/internal/resource/unit", "manager/internal/resource/compose"},
 	"github.com/godbus/dbus/v5":                {"manager/internal/resource/systemd"},
 	"github.com/google/uuid":                   {"kv", "manager/...", "cmd/regent"},
-	"golang.org/x/sync/singleflight":           {"manager/internal/resource/mount", app + "apps", "internal/host/procinfo"},
+	"golang.org/x/sync/singleflight":           {"manager/singleton/campaign", "manager/internal/resource/mount", app + "apps", "internal/host/procinfo"},
 	"golang.org/x/sync/errgroup":               {"kv", "manager/internal/resource/floatingip", "manager/internal/resource/unit"},
 	"github.com/klauspost/compress/s2":         {natsd + "/..."},
 	"github.com/minio/highwayhash":             {natsd + "/...", storage + "/dircopy"},

@@ -40,6 +40,7 @@ type Options struct {
 	Conn  *nats.Conn
 	Store kv.Options // with Recreate, the candidate creates the bucket if it is missing
 	Note  func(candidate.Note)
+	Team  *Team // nil: the candidate is alone
 }
 
 // NewConfig checks a name and a lease, and returns the configuration of a new candidate in this process.
@@ -70,7 +71,11 @@ func Run(ctx context.Context, o Options, work Work) candidate.End {
 	if failure, ok := errors.AsType[Failure](context.Cause(ctx)); ok {
 		return candidate.End(failure)
 	}
-	c := &campaign{Options: o, work: work, inputs: make(chan candidate.Input, 64), warnings: make(chan candidate.Note, 1), machine: candidate.New(o.Config, now())}
+	o.Team = cmp.Or(o.Team, &Team{})
+	c := &campaign{Options: o, work: work, inputs: make(chan candidate.Input, 64), warnings: make(chan candidate.Note, 1)}
+	o.Team.Lock()
+	c.machine = candidate.New(o.Config, now())
+	o.Team.Unlock()
 	stopped := ctx.Done()
 	c.ctx, c.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	c.store, c.history, c.hellos, c.notes = &store{campaign: c, wasLimited: errors.Is(o.Conn.LastError(), nats.ErrMaxSubscriptionsExceeded)}, newQueue(), newQueue(), newQueue()
@@ -100,6 +105,9 @@ func Run(ctx context.Context, o Options, work Work) candidate.End {
 		if end, ended := c.step(inputs); ended {
 			return end
 		}
+		if o.Replica != nil && c.machine.Deadline() == 0 && o.Conn.IsClosed() { // no release can succeed, and the program waits for its error
+			return candidate.End{Reason: candidate.GaveUp, Text: nats.ErrConnectionClosed.Error()}
+		}
 		wake.Reset(c.machine.Wake() - samehost.Boottime())
 	}
 }
@@ -127,7 +135,9 @@ func (c *campaign) post(in candidate.Input) { async.Send(c.ctx, c.inputs, in) }
 
 func (c *campaign) step(inputs []candidate.Input) (_ candidate.End, ended bool) {
 	before := c.machine.Deadline()
+	c.Team.Lock()
 	actions := c.machine.Step(now(), inputs...)
+	c.Team.Unlock()
 	deadline := c.machine.Deadline()
 	if before != 0 && deadline != 0 && deadline != before {
 		c.work.SetDeadline(deadline)

@@ -35,6 +35,17 @@ type store struct {
 
 // open opens the bucket, and subscribes to the record.
 func (s *store) open() error {
+	b, err := s.Team.open(s.openBucket)
+	if err != nil {
+		return err
+	}
+	if s.changes, err = b.SubscribeSingleton(s.Name, func(stored candidate.Stored) { s.post(candidate.Changed{Stored: stored}) }); err == nil {
+		s.bucket.Store(b)
+	}
+	return err
+}
+
+func (s *store) openBucket() (*kv.Store, error) {
 	ctx, cancel := context.WithTimeout(s.ctx, startingMax+2*time.Second)
 	defer cancel()
 	o := s.Store
@@ -50,16 +61,10 @@ func (s *store) open() error {
 			}
 		}
 	}
-	if err != nil {
-		return err
+	if err == nil && s.MayFearElections() {
+		s.workers.Go(func() { s.warnOfElections(b) })
 	}
-	if s.changes, err = b.SubscribeSingleton(s.Name, func(stored candidate.Stored) { s.post(candidate.Changed{Stored: stored}) }); err == nil {
-		s.bucket.Store(b)
-		if s.MayFearElections() {
-			s.workers.Go(func() { s.warnOfElections(b) })
-		}
-	}
-	return err
+	return b, err
 }
 
 func (s *store) warnOfElections(b *kv.Store) {
@@ -104,12 +109,19 @@ func (s *store) tryLook(look candidate.Look) (candidate.Looked, error) {
 		// Making a bucket may take longer than one request.
 		ctx, cancel := context.WithTimeout(s.ctx, startingMax)
 		defer cancel()
-		if err = b.Ensure(ctx); err == nil {
-			s.workers.Go(func() { s.openHistory(b) })
+		if err = s.Team.remake(func() error { return s.remake(ctx, b) }); err == nil {
 			return b.Look(ctx, s.Name, look)
 		}
 	}
 	return l, err
+}
+
+func (s *store) remake(ctx context.Context, b *kv.Store) error {
+	err := b.Ensure(ctx)
+	if err == nil {
+		s.workers.Go(func() { s.openHistory(b) })
+	}
+	return err
 }
 
 func (s *store) write(w candidate.Write, running bool) {

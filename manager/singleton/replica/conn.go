@@ -1,0 +1,61 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/regent/regent/kv"
+)
+
+// Which faults of the connection end the replica?
+
+// refusalCheck is how often the replica asks the connection for its last error. The handler for errors belongs to the program.
+const refusalCheck = time.Second
+
+// watchConn stops the replica if the connection is closed, or if the server refuses one of regent's subjects. A hello, an event or
+// a subscription has no answer that would show the refusal. earlier is the last error of the connection before the replica began.
+func (r *Replica) watchConn(ctx context.Context, earlier error) {
+	closed := r.conn.StatusChanged(nats.CLOSED)
+	defer r.conn.RemoveStatusListener(closed)
+	tick := time.NewTicker(refusalCheck)
+	defer tick.Stop()
+	for !r.conn.IsClosed() {
+		if err := r.conn.LastError(); err != earlier && refusesRegent(err) {
+			r.stop(refusedError(err))
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-closed:
+		case <-tick.C:
+		}
+	}
+	close(r.closed) // first, so that the functions get the right cause
+	r.stop(closedError(r.conn))
+}
+
+// refusesRegent reads the text of the error, because nats.go has the subject nowhere else.
+func refusesRegent(err error) bool {
+	if !errors.Is(err, nats.ErrPermissionViolation) {
+		return false
+	}
+	text := err.Error()
+	return strings.Contains(text, `"regent.`+cluster+".") || strings.Contains(text, `"$KV.regent_`+cluster+".")
+}
+
+func refusedError(err error) error {
+	return fmt.Errorf("%w (%s)", err, kv.Hint(kv.ErrNoRights))
+}
+
+func closedError(nc *nats.Conn) error {
+	err := nats.ErrConnectionClosed
+	if last := nc.LastError(); last != nil {
+		err = fmt.Errorf("%w after %q", err, last)
+	}
+	return fmt.Errorf("the field Conn: %w. Close it only after Run has returned, and connect with nats.MaxReconnects(-1) and nats.IgnoreAuthErrorAbort()", err)
+}

@@ -234,7 +234,7 @@ func troubleLines(troubles trouble.List, colours palette) string {
 func statusText(d *status.Document, colours palette) string {
 	var b strings.Builder
 	if d.Node == "" { // see remote.Client.StatusFromStore
-		apps := "nothing has run yet. On a new NATS, the first candidate of regent run starts after one lease\n"
+		apps := "nothing has run yet. On a new NATS, the first candidate of regent run or of a Go program starts after one lease\n"
 		if len(d.Apps) > 0 {
 			apps = appTable(d, colours)
 		}
@@ -360,7 +360,7 @@ func repeatsStop(d *status.Document, a *status.App) bool {
 func appRow(a *status.App) []string {
 	owner, timeout, nodes := string(a.Node), "infinity", nodesColumn(a)
 	if a.Singleton {
-		timeout, nodes = "", "regent run, "+status.Counted(max(len(a.Nodes)-1, 0), "standby")
+		timeout, nodes = "", a.RunBy()+", "+status.Counted(max(len(a.Nodes)-1, 0), "standby")
 	} else if a.Local() {
 		owner, timeout, nodes = status.Join(a.RunningOn, " "), "", "local"
 	} else if a.TimeoutMS != nil {

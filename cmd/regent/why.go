@@ -48,6 +48,9 @@ With --without, the command says what would happen to the app if those nodes wen
 				if err != nil {
 					return err
 				}
+				if without != nil && a.IsFunction() {
+					return failure("why", "--without does not work for a function of a Go program").WithHint("a standby takes over. To list them, run: regent why " + string(app))
+				}
 				if without != nil && a.Singleton {
 					return failure("why", "--without does not work for a name of regent run").WithHint("the first standby takes over. To see it, run: regent why " + string(app))
 				}

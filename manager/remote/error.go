@@ -193,12 +193,15 @@ func RequireApp(doc *status.Document, app policy.App) (*status.App, error) {
 	if a := doc.FindApp(app); a != nil {
 		return a, nil
 	}
-	if slices.ContainsFunc(doc.Singletons, func(a status.App) bool { return a.Name == app }) {
-		const hint = "start and stop the processes of regent run instead. To list them, run: regent why "
-		return nil, failure("", "%s belongs to regent run, so the nodes don't control it", app).WithHint(hint + string(app))
+	if i := slices.IndexFunc(doc.Singletons, func(a status.App) bool { return a.Name == app }); i >= 0 {
+		hint := "start and stop the processes of regent run instead. To list them, run: regent why "
+		if doc.Singletons[i].IsFunction() {
+			hint = "change the program, or start and stop its replicas. To list them, run: regent why "
+		}
+		return nil, failure("", "%s belongs to %s, so the nodes don't control it", app, doc.Singletons[i].RunBy()).WithHint(hint + string(app))
 	}
 	if doc.Node == "" {
-		err := fmt.Errorf("no node of cluster %q answers, and %s has not run under regent run", doc.Cluster, app)
+		err := fmt.Errorf("no node of cluster %q answers, and %s has not run under regent run or in a Go program", doc.Cluster, app)
 		return nil, &Error{Code: NoCluster, Err: err, Hint: "start the nodes. Or, on a new NATS, wait: the first candidate starts after one lease"}
 	}
 	return nil, &Error{Code: Failed, Err: unknownApp(app, doc.Apps), Hint: hintNotLoaded}

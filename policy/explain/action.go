@@ -73,7 +73,7 @@ func PreviewOf(d *status.Document, action Action) Preview {
 	case verb == "forget":
 		previewForgetSingleton(&p, a)
 	case a != nil && a.Singleton:
-		p.Refusal = fmt.Sprintf("%s belongs to regent run, so the nodes don't control it", a.Name)
+		p.Refusal = fmt.Sprintf("%s belongs to %s, so the nodes don't control it", a.Name, a.RunBy())
 	case a != nil && a.Follows != "" && (verb == "pause" || verb == "takeover"):
 		p.Refusal = fmt.Sprintf("%s is a job that follows %s, and moves only with it", a.Name, a.Follows)
 	case verb == "trigger":

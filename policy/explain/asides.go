@@ -43,7 +43,7 @@ func singletonLease(d *status.Document) []string {
 			short = cmp.Or(short, time.Duration(n.ShortLeaseMS)*time.Millisecond)
 		}
 	}
-	runs := func(a status.App) bool { return a.Singleton && a.State == status.AppRunning }
+	runs := func(a status.App) bool { return a.Singleton && !a.IsFunction() && a.State == status.AppRunning }
 	if short <= 0 || !slices.ContainsFunc(slices.Concat(d.Singletons, d.Apps), runs) {
 		return nil
 	}

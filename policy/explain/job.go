@@ -33,6 +33,9 @@ func jobLines(d *status.Document, a *status.App) []string {
 		return nil
 	}
 	next := "nothing is due until the app has started"
+	if a.IsFunction() {
+		next = "nothing is due until a replica has the function"
+	}
 	if j.Next != 0 {
 		next = "the next run is due at " + d.TimeText(j.Next)
 	}

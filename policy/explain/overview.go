@@ -182,7 +182,7 @@ func rowOf(d *status.Document, a *status.App, f Forecast, troubles trouble.List,
 	case a.Local():
 		r.Failover = "local app: it does not move"
 	case a.Singleton:
-		r.Failover = "regent run, " + status.Counted(max(len(a.Candidates)-1, 0), "standby")
+		r.Failover = a.RunBy() + ", " + status.Counted(max(len(a.Candidates)-1, 0), "standby")
 	case f.Fate == FateMoves && f.Reason != "":
 		r.Failover = fmt.Sprintf("next: %s, but it is not ready", f.Then)
 	case f.Fate == FateMoves && f.MinMS == 0:

@@ -94,6 +94,10 @@ func previewForgetNode(d *status.Document, p *Preview, n node.Name) {
 
 // previewForgetSingleton leaves the refusal for an app of the nodes to manager/remote.
 func previewForgetSingleton(p *Preview, a *status.App) {
+	if a.IsFunction() && a.State == status.AppRunning {
+		p.Refusal = fmt.Sprintf("%s runs on %s. Remove the function from its program first", a.Name, a.Node)
+		return
+	}
 	if a.Singleton && a.State == status.AppRunning {
 		p.Refusal = fmt.Sprintf("%s runs on %s. End all its candidates first", a.Name, a.Node)
 		return

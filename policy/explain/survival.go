@@ -10,6 +10,8 @@ import (
 // survivalText returns a line of "regent why", or "".
 func survivalText(a *status.App) string {
 	switch s := a.Survival; {
+	case a.IsFunction() && a.State == status.AppRunning:
+		return "it survives no outage of the network that outlasts its lease"
 	case a.Singleton && a.State == status.AppRunning:
 		return "it survives no outage of the network that outlasts its lease, because regent run can't freeze it"
 	case s == status.Survival{}:

@@ -191,6 +191,12 @@ func (f *finder) localCopies(a *status.App) {
 
 func (f *finder) ended(a *status.App) {
 	switch {
+	case a.Ended && a.IsFunction():
+		f.add(trouble.Trouble{
+			Kind: trouble.SingletonEnded, App: a.Name,
+			Text:   fmt.Sprintf("%s has returned without an error, and runs nowhere", a.Name),
+			Advice: fmt.Sprintf("Start its program again. If its work is done, run: regent forget %s", a.Name),
+		})
 	case a.Ended && a.Singleton:
 		f.add(trouble.Trouble{
 			Kind: trouble.SingletonEnded, App: a.Name,
@@ -215,7 +221,9 @@ func (f *finder) runs(a *status.App) {
 	}
 	if j.Trouble.Outcome != "" {
 		advice := fmt.Sprintf("To try again, run: regent trigger %s", a.Name)
-		if !j.ClockAhead { // a reset would also repeat due times
+		if a.IsFunction() {
+			advice = "See the log of its program. The next run that succeeds ends this warning"
+		} else if !j.ClockAhead { // a reset would also repeat due times
 			advice += fmt.Sprintf(". To accept it, run: regent reset %s", a.Name)
 		}
 		f.add(trouble.Trouble{Kind: trouble.JobFailed, App: a.Name, Text: fmt.Sprintf("%s: %s", a.Name, resultText(f.Document, j.Trouble)), Advice: advice})
@@ -227,6 +235,12 @@ func (f *finder) delay(a *status.App) (text, advice string) {
 	due := f.TimeText(a.Job.Next)
 	overdue := fmt.Sprintf("the run due at %s is overdue", due)
 	switch {
+	case a.IsFunction() && a.Job.ClockAhead:
+		return fmt.Sprintf("nothing is due before %s, because a clock was ahead", due), "Correct the clocks. To run it earlier, give the function another name"
+	case a.IsFunction() && a.InRun():
+		return overdue + ", because the one before has not ended", fmt.Sprintf("To end it, stop %s", a.Node)
+	case a.IsFunction() && a.State != status.AppRunning:
+		return overdue + ", because no replica runs the job", ""
 	case a.Job.ClockAhead:
 		text = fmt.Sprintf("nothing is due before %s: a clock was ahead, or that of %s is behind", due, f.Node)
 		return text, "Correct the clocks. To let the times until then run again, run: regent reset " + string(a.Name)

@@ -282,11 +282,25 @@ var causeWords = map[status.Cause]wording{
 	status.CauseClaiming: {"the best node that can run {app} is about to start it", toWatch},
 }
 
+// functionRule is ruleOf for a singleton in a Go program.
+func functionRule(a *status.App) string {
+	history := fmt.Sprintf("To see its history, run: regent events --app %s", a.Name)
+	switch {
+	case a.State == status.AppRunning:
+		return fmt.Sprintf("%s is a function of a Go program, and stays on the replica that has claimed it. To move it, stop %s. %s", a.Name, a.Node, history)
+	case a.IsFailedSingleton():
+		return fmt.Sprintf("%s is a function of a Go program, and no replica runs it now. Start the program. If it no longer has this function, run: regent forget %[1]s", a.Name)
+	}
+	return fmt.Sprintf("%s is a function of a Go program, and no replica runs it now. %s", a.Name, history)
+}
+
 // ruleOf says why the app runs on its node or does not run, and which command changes that.
 func ruleOf(a *status.App, d *status.Document) string {
 	words := cmp.Or(causeWords[a.Cause].text, "unknown")
 	drained := a.NodesWhere(func(c status.Candidate) bool { return c.Standing == status.StandingDrained })
 	switch {
+	case a.IsFunction():
+		return functionRule(a)
 	case a.State == status.AppFrozen:
 		return frozenRule(d, a)
 	case isDoomed(d, a):

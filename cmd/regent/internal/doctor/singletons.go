@@ -72,12 +72,15 @@ func CandidatePermissions(ctx context.Context, nc *nats.Conn, apiPrefix string, 
 			allowed = append(allowed, string(a.Name))
 			need("publish", prefix+key)
 			need("subscribe", prefix+key, prefix+"kv."+key)
+			if a.Job != nil {
+				need("publish", keySubject(cluster, apiPrefix, key+".job"))
+			}
 		}
 	}
 	need("publish", keySubject(cluster, apiPrefix, "identity"), keySubject(cluster, apiPrefix, "term"), prefix+"event.doctor.doctor.doctor")
 	switch {
 	case len(missing) > 0:
-		return failed(name, hint, "regent run lacks: %s", strings.Join(missing, ", "))
+		return failed(name, hint, "this login lacks: %s", strings.Join(missing, ", "))
 	case len(d.Singletons) == 0:
 		return skipped(name, "nothing has run yet")
 	case len(allowed) == 0:

@@ -211,6 +211,8 @@ func (m *model) pressOnList(key string) tea.Cmd {
 	case key == "w", key == "enter":
 		m.open(why)
 		return m.load()
+	case key == "l" && a.IsFunction():
+		m.message = "the output of this function goes to its program"
 	case key == "l" && a.Singleton:
 		m.message = "the output of this command goes to its regent run"
 	case key == "l":

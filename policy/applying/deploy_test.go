@@ -73,3 +73,13 @@ func TestOnlyAnotherKindIsAMisfit(t *testing.T) {
 		}
 	}
 }
+
+// A lone peer keeps its functions while it stands still, so a peer that joins must not put itself on their lists.
+func TestTheOnlyVoterDecidesEvenIfItSeemsDown(t *testing.T) {
+	for voters, wantChange := range map[string]bool{"a": false, "c": true} {
+		f := Deployment{Self: "b", Own: specs("f@daily"), Cluster: specs("f@weekly"), Apps: []status.App{standings("d")}, Voters: []node.Name{node.Name(voters)}}
+		if _, changes := f.Next(); changes != wantChange {
+			t.Errorf("with the voter %s, b changes the specification: %t", voters, changes)
+		}
+	}
+}

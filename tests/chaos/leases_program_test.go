@@ -21,13 +21,13 @@ import (
 	"github.com/regent/regent/tests/kit/wait"
 )
 
-// The limits of a Go program with the defaults of the root package.
+// The limits of a Go program that calls regent.Main.
 const (
 	programLostMax  = 7 * time.Second
 	programCrashMax = time.Second
 )
 
-// programLab runs tests/internal/ticker on three hosts. Its function prefers the first, and needs 3 s to return.
+// programLab runs tests/internal/ticker on three hosts. Its function prefers the first, and needs 1 s to return.
 type programLab struct {
 	t     *testing.T
 	dir   string
@@ -81,7 +81,7 @@ func (l *programLab) boot(i int) {
 	cmd.Dir, cmd.Stderr = l.dir, log
 	cmd.Env = []string{
 		"SELF=" + addressOf(i), "PEERS=" + strings.Join([]string{addressOf(1), addressOf(2), addressOf(3)}, ","),
-		"COOKIE=" + strings.TrimSpace(cookieText), fmt.Sprint("DIR=data", i), "TICKS=ticks", "LINGER=3s",
+		"COOKIE=" + strings.TrimSpace(cookieText), fmt.Sprint("DIR=data", i), "TICKS=ticks", "LINGER=1s", "MAIN=yes", "BUSY=600", "BUSY_FOR=6s",
 	}
 	rig.Check(l.t, l.net.hosts[i].start(cmd))
 	ended := make(chan struct{})
@@ -199,7 +199,7 @@ func (l *programLab) lostRow() []string {
 		}
 		l.powerOn(1)
 	}
-	return []string{"a Go program, `Lease: 6s`", spread(starts[false]), spread(starts[true]), "0"} // one would have ended the test
+	return []string{"a Go program with `regent.Main`", spread(starts[false]), spread(starts[true]), "0"} // one would have ended the test
 }
 
 func TestLeaseOfAProgram(t *testing.T) {
@@ -229,18 +229,16 @@ func TestLeaseOfAProgram(t *testing.T) {
 		l.powerOn(3)
 	})
 	for _, pause := range []time.Duration{6 * time.Second, 15 * time.Second} {
-		survives("the network pauses", func() {
-			rig.Check(t, l.net.isolate(1, 2, 3))
-			time.Sleep(pause)
-			rig.Check(t, l.net.heal())
-		})
+		rig.Check(t, l.net.isolate(1, 2, 3))
+		time.Sleep(pause)
+		rig.Check(t, l.net.heal())
+		l.atHome() // the function has returned in time, so the program goes on
 	}
 
 	rig.Check(t, l.net.isolate(1))
+	signal(syscall.SIGSTOP) // so the function can't return
 	l.awaitTick(2, time.Now())
-	_ = syscall.Kill(l.pids[1], syscall.SIGCONT) // this must not wake it; it may be gone already
-	time.Sleep(time.Second)
-	rig.Check(t, l.net.heal())
+	_ = syscall.Kill(l.pids[1], syscall.SIGCONT) // this must not wake it; it is gone already
 	wait.For(t, "the late program is killed", func() bool { return l.hasEnded(1) })
 	l.powerOn(1)
 

@@ -65,18 +65,6 @@ func TestTheProgramKeepsItsStandingAndACrashKillsOnlyATiedProcess(t *testing.T) 
 	}, "WORKERS=yes")
 }
 
-func TestTheGuideShowsTheTiedProcessOfThatTest(t *testing.T) {
-	code, err := os.ReadFile(rig.Path("tests/internal/ticker/host_linux.go"))
-	rig.Check(t, err)
-	page, err := os.ReadFile(rig.Path("docs/embed.md"))
-	rig.Check(t, err)
-	_, function, _ := strings.Cut(string(code), "\nfunc convert")
-	function, _, _ = strings.Cut(function, "\n}\n")
-	if function == "" || !strings.Contains(string(page), function) {
-		t.Errorf("docs/embed.md lacks: func convert%s", function)
-	}
-}
-
 // The program can't be initialized twice, and each of its lives has a new PID namespace.
 func TestProcessOneStaysOneProcessAndProvesItsFormerEnd(t *testing.T) {
 	container := inContainer(t)

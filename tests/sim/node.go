@@ -135,12 +135,21 @@ func (w *World) config(a *simNode, nonce policy.Nonce) machine.Config {
 		Self: a.name, Process: nonce, Clock: clockName(w, a), Host: a.host.id, PID: int(a.pid), Started: uint64(a.pid), UID: 1,
 		Lease: a.lease, Apps: w.appConfigs(a, files), Sync: w.Knobs.Sync, Cluster: "sim", Specification: files,
 		FirstBoot: w.Knobs.Nodes, Memory: a.disk, Version: "sim",
-		Disk: a.diskID(), Voters: w.Knobs.Nodes[:w.Knobs.Voters],
+		Disk: a.diskID(), Lock: w.lockOf(a), Voters: w.Knobs.Nodes[:w.Knobs.Voters],
 		NewID: w.id,
 		Wall: func() policy.Time {
 			return policy.Time((w.now + a.host.date + a.host.service.gain(w.now)).Milliseconds())
 		},
 	}
+}
+
+// lockOf gives a node the proof of a Go program in a container. Without Knobs.Proofs, a node boots only when its
+// former apps are gone, as those of such a program are.
+func (w *World) lockOf(a *simNode) policy.Lock {
+	if w.Knobs.Proofs || a.lease.Cleanup > 0 || a.index == 1 {
+		return ""
+	}
+	return policy.Lock(fmt.Sprintf("%s %s", clockName(w, a), a.diskID()))
 }
 
 // oldFilesChance is the probability that a node boots with the initial config files during a fault

@@ -126,3 +126,25 @@ func TestTheTimesOfAJobMayBeginWithAZone(t *testing.T) {
 		}
 	}
 }
+
+func TestWhichLeaseNeedsTheChild(t *testing.T) {
+	const s = time.Second
+	for _, c := range []struct {
+		lease         time.Duration
+		place         Place
+		canEndProgram bool
+		want          Fit
+	}{
+		{0, InProgram, true, Fits},
+		{10 * s, InProgram, true, Tight},
+		{9 * s, InProgram, true, NeedsChild},
+		{4 * s, InProgram, false, Fits},
+		{4 * s, InChild, true, Fits},
+		{4 * s, OffLinux, true, Fits},
+	} {
+		timing, err := NewTiming(c.lease, 0, c.place)
+		if got := timing.FitIn(c.place, c.canEndProgram); err != nil || got != c.want {
+			t.Errorf("%+v: got %v, %v", c, got, err)
+		}
+	}
+}

@@ -403,3 +403,20 @@ func TestRunInGoIsNotKilledForItsApp(t *testing.T) {
 		b.until("01:05", "job_interrupted .*db has ended")
 	})
 }
+
+func TestAStopMayLetARunFinish(t *testing.T) {
+	for takes, want := range map[time.Duration]job.Outcome{time.Minute: job.Succeeded, time.Hour: job.Interrupted} {
+		onBench(t, func(b *bench) {
+			b.TimeToFinish = func() time.Duration { return 2 * time.Minute }
+			b.takes = takes
+			i := b.start()
+			b.until("01:00", "run 01:00")
+			i.Stop()
+			<-i.Done()
+			results := b.WatchedJob("").Results
+			if len(results) != 1 || results[0].Outcome != want || results[0].Ended.Sub(results[0].Began) > 3*time.Minute {
+				t.Errorf("a run of %v has the results %v", takes, results)
+			}
+		})
+	}
+}

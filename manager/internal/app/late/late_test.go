@@ -5,10 +5,12 @@ import (
 	"log/slog"
 	"testing"
 	"testing/synctest"
+
+	"github.com/regent/regent/tests/kit/bubble"
 )
 
 func TestALateFunctionIsGivenUpOnceAndNotCalledBesideItself(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var told []string
 		r := &Rule{Log: slog.New(slog.DiscardHandler), Instead: func(name string) { told = append(told, name) }}
 		result := make(chan error, 1)

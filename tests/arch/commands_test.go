@@ -41,6 +41,7 @@ var ranBy = map[string]string{
 	"examples/redis/README.md":    "TestExampleRedis in tests/chaos",
 	"examples/address/README.md":  "TestExampleAddress in tests/chaos",
 	"examples/embedded/README.md": "tests/examples builds and runs it",
+	"examples/service/README.md":  "TestService in tests/examples",
 	"examples/fencing/README.md":  "tests/examples builds it, and runs these lines",
 }
 

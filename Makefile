@@ -54,7 +54,7 @@ demo-fast: build ## the demo, only up to the failover
 
 # Tests of whole systems run in real time, and a busy machine can fail them. They have their own target, and go through a script
 # that may repeat them. The packages in SYSTEM have only such tests, and those in MIXED have some (see tests/kit/scope).
-SYSTEM   = . ./tests/integration ./tests/external ./tests/run ./tests/security ./tests/examples/... ./manager/singleton ./manager/managertest ./tests/gate
+SYSTEM   = . ./tests/integration ./tests/external ./tests/run ./tests/security ./tests/examples/... ./examples/service ./manager/singleton ./manager/managertest ./tests/gate
 MIXED    = ./embedded ./kv ./embedded/internal/natsd ./manager/internal/app/workload ./examples/fencing
 RELEASES = ./tests/upgrade
 # These suites have targets of their own. Without their flags they run no test.
@@ -197,7 +197,7 @@ race: ## the tests with the race detector; RACE=./manager/... selects packages, 
 
 GOFILES = $(shell git ls-files --cached --others --exclude-standard '*.go' 2>/dev/null)
 
-# tests/bench/clientgo is left out: its one file would compile the client of Kubernetes.
+# tests/bench/clientgo and tests/bench/etcdelect are left out: their two files would compile the clients of Kubernetes and etcd.
 OTHER_MODULES = packaging tests/internal/tools
 
 lint: ## formatting, vet, staticcheck, modern Go

@@ -73,7 +73,7 @@ func TestRunBesideOtherLocks(t *testing.T) {
 		for _, fault := range []string{"killed", "frozen", "cut off"} {
 			for i := 0; i < lockTries && (fault != "cut off" || tool.server != ""); i++ {
 				try := &lockTry{tool: tool, fault: fault, lock: fmt.Sprint("lock", len(tries))}
-				try.old = start(try, proxy(t, tool.server, &try.cut))
+				try.old = start(try, proxy(t, tool.server, &try.link))
 				tries = append(tries, try)
 			}
 		}
@@ -110,7 +110,7 @@ type lockTry struct {
 	tool         lockTool
 	fault, lock  string
 	old, next    *node
-	cut          atomic.Bool
+	link         link
 	hitAt, endAt time.Time
 }
 
@@ -121,7 +121,7 @@ func (l *lockTry) hit() {
 	case "frozen":
 		_ = l.old.cmd.Process.Signal(syscall.SIGSTOP)
 	default:
-		l.cut.Store(true)
+		l.link.cut.Store(true)
 	}
 }
 
@@ -187,16 +187,22 @@ func pulses(n *node) (times []time.Time) {
 	return times
 }
 
-// proxy returns an address that leads to a server. After a cut, the connections stay open but carry nothing.
-func proxy(t *testing.T, server string, cut *atomic.Bool) string {
+// link is the state of a proxy.
+type link struct {
+	cut   atomic.Bool  // the connections stay open but carry nothing
+	bytes atomic.Int64 // carried in both directions
+}
+
+// proxy returns an address that leads to a server.
+func proxy(t *testing.T, server string, via *link) string {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = l.Close() })
 	carry := func(to, from net.Conn) {
-		_, _ = io.Copy(cutWriter{to, cut}, from)
-		if cut.Load() {
+		_, _ = io.Copy(linkWriter{to, via}, from)
+		if via.cut.Load() {
 			<-t.Context().Done()
 		}
 		_ = to.Close()
@@ -214,15 +220,16 @@ func proxy(t *testing.T, server string, cut *atomic.Bool) string {
 	return l.Addr().String()
 }
 
-type cutWriter struct {
+type linkWriter struct {
 	io.Writer
-	cut *atomic.Bool
+	*link
 }
 
-func (w cutWriter) Write(p []byte) (int, error) {
+func (w linkWriter) Write(p []byte) (int, error) {
 	if w.cut.Load() {
 		return len(p), nil
 	}
+	w.bytes.Add(int64(len(p)))
 	return w.Writer.Write(p)
 }
 

@@ -61,7 +61,8 @@ func TestPagesFitTheTables(t *testing.T) {
 	memory, events := ageTables()
 	reload, oldReload := reloadTables()
 	history, oldHistory := historyTables()
-	for _, tab := range append(r.tables(), large, growth, memory, events, reload, oldReload, history, oldHistory) {
+	peers, replicas := programTables()
+	for _, tab := range append(r.tables(), peers, replicas, large, growth, memory, events, reload, oldReload, history, oldHistory) {
 		if page, _, old, _ := tab.cut(t); !strings.HasPrefix(old, tab.String()) {
 			t.Errorf("in %s, the table %q does not have the columns %q", page, tab.name, tab.head)
 		}

@@ -66,7 +66,7 @@ func withMachines(text string) string {
 func inExample(t *testing.T, code string) (found bool) {
 	words := func(text string) string { return strings.Join(strings.Fields(text), " ") }
 	if err := walk(".go", func(name string, src []byte) error {
-		isExample := strings.HasSuffix(name, "example_test.go") || strings.Contains(name, "examples/")
+		isExample := strings.HasSuffix(name, "example_test.go") || strings.Contains(name, "examples/") || strings.HasPrefix(name, "tests/internal/ticker/")
 		found = found || isExample && strings.Contains(words(string(src)), words(code))
 		return nil
 	}); err != nil {

@@ -90,7 +90,7 @@ func (c *Cluster) Boot(name string, change ...func(*manager.Options)) *Node {
 		Settings: unstable.Settings{
 			NATS: manager.Access{Server: c.url, User: "anybody", Password: "any", InProcess: n.Link}, NewCluster: true,
 			ReadConfig: func() (*manager.Config, error) { return manager.LoadConfig(n.File) },
-			Abort:      func(reason string) { c.t.Errorf("%s would end its process: %s", name, reason) },
+			Abort:      func(_ manager.App, reason error) { c.t.Errorf("%s would end its process: %s", name, reason) },
 		},
 	}
 	for _, spec := range config.Specs {

@@ -40,18 +40,25 @@ func TestDoctorOnAStockServer(t *testing.T) {
 	}
 }
 
-func TestDocumentedPermissionsOfOneWorker(t *testing.T) {
-	rig.Slow(t)
-	w := newWorld(t)
+// workerPermissions returns the rights that the manual lists, for these names.
+func workerPermissions(names ...string) *server.Permissions {
 	page, err := os.ReadFile("../../docs/nats.md")
 	check(err)
 	block := regexp.MustCompile(`(?s)<!-- worker permissions -->.*<!-- end: worker permissions -->`).Find(page)
 	may := map[string]*server.SubjectPermission{"publish": {}, "subscribe": {}}
 	for _, m := range regexp.MustCompile(`(?m)^(publish|subscribe) +(\S+)$`).FindAllStringSubmatch(string(block), -1) {
-		may[m[1]].Allow = append(may[m[1]].Allow, m[2])
+		for _, name := range names {
+			may[m[1]].Allow = append(may[m[1]].Allow, strings.ReplaceAll(m[2], "worker", name))
+		}
 	}
+	return &server.Permissions{Publish: may["publish"], Subscribe: may["subscribe"]}
+}
+
+func TestDocumentedPermissionsOfOneWorker(t *testing.T) {
+	rig.Slow(t)
+	w := newWorld(t)
 	s, options := w.ownNATS(server.Options{JetStream: true, NoAuthUser: "worker", Users: []*server.User{
-		{Username: "worker", Password: "p", Permissions: &server.Permissions{Publish: may["publish"], Subscribe: may["subscribe"]}},
+		{Username: "worker", Password: "p", Permissions: workerPermissions("worker")},
 		{Username: "admin", Password: "p"},
 	}})
 	w.Env = append(w.Env, "NAME=worker")

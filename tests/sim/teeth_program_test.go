@@ -6,7 +6,7 @@ func programTooth(name, test string, e edit) tooth {
 
 // programTeeth break the rules for the peers of a Go program.
 var programTeeth = []tooth{
-	{name: "program: any lock proves the end of a former life", by: `I[14]|I2|A1/A3`, edits: []edit{
+	{name: "program: any lock proves the end of a former life", by: `S4`, edits: []edit{
 		{"policy/record.go", `l != "" && l == earlier`, `l != ""`},
 	}},
 	programTooth("a lone peer ignores the lists", "TestAPeerIsAloneOnlyWhileNobodyCouldTakeOver", edit{inMachine + "alone.go", " && !slices.ContainsFunc(m.apps, m.listsOthers)", ""}),

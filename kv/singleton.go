@@ -11,6 +11,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/policy"
@@ -122,16 +123,27 @@ func (s *Store) ReadSingletons(ctx context.Context) (all []candidate.Stored, _ e
 	return s.readSingletons(ctx, singletonPrefix+">")
 }
 
+// singletonReadsMax is how many records are read at once. One program may have hundreds, and a status must not take a round trip for each.
+const singletonReadsMax = 16
+
 func (s *Store) readSingletons(ctx context.Context, keys string) ([]candidate.Stored, error) {
 	info, err := s.records.info(ctx, s.prefix+keys)
 	if err != nil {
 		return nil, wrap(err, "read the singletons")
 	}
+	subjects := slices.Collect(maps.Keys(info.State.Subjects))
+	found := make([]message, len(subjects))
+	reads, ctx := errgroup.WithContext(ctx)
+	reads.SetLimit(singletonReadsMax)
+	for i, subject := range subjects {
+		reads.Go(func() (err error) { found[i], err = s.records.last(ctx, subject); return err })
+	}
+	if err := reads.Wait(); err != nil {
+		return nil, wrap(err, "read the singletons")
+	}
 	byKey := map[string]message{}
-	for subject := range info.State.Subjects {
-		if byKey[s.Key(subject)], err = s.records.last(ctx, subject); err != nil {
-			return nil, wrap(err, "read the singletons")
-		}
+	for i, subject := range subjects {
+		byKey[s.Key(subject)] = found[i]
 	}
 	return s.listSingletons(byKey, info.TimeStamp), nil
 }

@@ -42,7 +42,7 @@ func (c *Cluster) connectLikeConn() (*nats.Conn, error) {
 	o.ConnectedCB, o.ReconnectedCB, o.ClosedCB = nil, nil, nil
 	o.DisconnectedErrCB, o.ReconnectErrCB, o.AsyncErrorCB = nil, nil, nil
 	o.DiscoveredServersCB, o.LameDuckModeHandler = nil, nil
-	o.DisconnectedCB = nil //lint:ignore SA1019 a program may still set it
+	o.DisconnectedCB = nil
 	o.AllowReconnect, o.RetryOnFailedConnect, o.IgnoreAuthErrorAbort = true, true, true
 	o.MaxReconnect = -1
 	nc, err := o.Connect()

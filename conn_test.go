@@ -19,6 +19,7 @@ import (
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/tests/kit/natstest"
 	"github.com/regent/regent/tests/kit/promise"
+	"github.com/regent/regent/tests/kit/scope"
 	"github.com/regent/regent/tests/kit/wait"
 )
 
@@ -215,6 +216,26 @@ func TestAReplicaOutlivesAnOutageAndALateFunction(t *testing.T) {
 	if err := a.stop(); err != nil {
 		t.Error(err)
 	}
+}
+
+func TestAReplicaGivesUpAFunctionThatIgnoresItsStop(t *testing.T) {
+	scope.Slow(t)
+	f := newFleet(t)
+	c := f.cluster("a")
+	var calls, late atomic.Int32
+	c.OnLate = func(string) { late.Add(1) }
+	_ = c.Go("hangs", func(context.Context, regent.Start) error { // Run returns the error
+		calls.Add(1)
+		<-t.Context().Done()
+		return nil
+	})
+	a := f.run(c)
+	wait.For(t, "the call", func() bool { return calls.Load() == 1 })
+	b := f.run(f.cluster("b", "hangs"))
+	if err := a.stop(); err != nil || late.Load() != 1 {
+		t.Errorf("Run has returned %v after %d calls of OnLate", err, late.Load())
+	}
+	f.await([]string{"hangs"}, b)
 }
 
 func TestNATSConnectsLikeConn(t *testing.T) {

@@ -85,12 +85,13 @@ func (o Options) Run(ctx context.Context, nc *nats.Conn, name string, fn func(ct
 	if o.Domain != "" {
 		c.Store.APIPrefix = "$JS." + o.Domain + ".API"
 	}
-	f := &caller{ctx: ctx, fn: fn}
-	work, err := function.New(function.Options{Config: config, Late: &late.Rule{Log: log, Instead: o.OnLate}, Lost: ErrLost, Body: f.call})
+	guard, err := function.NewGuard(&late.Rule{Log: log, Instead: o.OnLate})
 	if err != nil {
 		return fmt.Errorf("singleton %s: %w", name, err)
 	}
-	defer work.Close()
+	defer guard.Close()
+	f := &caller{ctx: ctx, fn: fn}
+	work := &function.Work{Config: config, Guard: guard, Lost: ErrLost, Body: f.call}
 	untilReturn, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	go function.LeaveSilentServers(untilReturn, nc, config.Lease.TTL)

@@ -19,11 +19,11 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 
-	"github.com/regent/regent/manager/local/samehost"
 	"github.com/regent/regent/manager/singleton"
 	"github.com/regent/regent/tests/kit/natstest"
 	"github.com/regent/regent/tests/kit/port"
 	"github.com/regent/regent/tests/kit/promise"
+	"github.com/regent/regent/tests/kit/scope"
 )
 
 const (
@@ -67,8 +67,6 @@ type child struct {
 	*exec.Cmd
 	t   *testing.T
 	out *bufio.Reader
-
-	program int // the process that runs main
 }
 
 // startChild returns when the child's function runs.
@@ -83,11 +81,8 @@ func startChild(t *testing.T, s *server.Server, mode string, cloneFlags uintptr)
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = cmd.Wait() })
-	c := &child{cmd, t, bufio.NewReader(out), cmd.Process.Pid}
+	c := &child{cmd, t, bufio.NewReader(out)}
 	c.prints("epoch 1")
-	if cloneFlags != 0 {
-		c.program = samehost.Children(cmd.Process.Pid)[0]
-	}
 	return c
 }
 
@@ -98,11 +93,10 @@ func (c *child) prints(want string) {
 	}
 }
 
-// ended reports whether the process that runs main has ended. Process 1 of its namespace follows it a moment later.
-func (c *child) ended() bool {
-	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", c.program))
-	isReaped := errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ESRCH)
-	return isReaped || strings.Contains(string(stat), ") Z ")
+// isIn reports whether the process has a state, such as Z for one that has ended. Nobody has waited for it yet.
+func (c *child) isIn(state string) bool {
+	stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", c.Process.Pid))
+	return strings.Contains(string(stat), ") "+state+" ")
 }
 
 func TestProcessIsGoneBeforeAStandbyStarts(t *testing.T) {
@@ -114,8 +108,8 @@ func TestProcessIsGoneBeforeAStandbyStarts(t *testing.T) {
 	}{
 		"hanging":       {0, false, "exit status 1|signal: killed"}, // the kernel is first if the machine is busy
 		"frozen":        {0, true, "signal: killed"},
-		"hanging PID 1": {syscall.CLONE_NEWPID, false, "exit status 1|exit status 137"},
-		"frozen PID 1":  {syscall.CLONE_NEWPID, true, "exit status 137"},
+		"hanging PID 1": {syscall.CLONE_NEWPID, false, "exit status 1|exit status 2"},
+		"frozen PID 1":  {syscall.CLONE_NEWPID, true, "exit status 2"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -123,14 +117,15 @@ func TestProcessIsGoneBeforeAStandbyStarts(t *testing.T) {
 			s := natstest.Start(t, o)
 			owner := startChild(t, s, "hangs", c.cloneFlags)
 			if c.frozen {
-				_ = syscall.Kill(owner.program, syscall.SIGSTOP)
+				_ = owner.Process.Signal(syscall.SIGSTOP)
 			} else {
 				s.Shutdown()
 				o.Port = port.Free(t, 1)[0]
 				s = natstest.Start(t, o)
 			}
 			err := options.Run(limited(t), natstest.Connect(t, s.ClientURL()), "solo", func(_ context.Context, epoch uint64) error {
-				if !owner.ended() {
+				endsAtThaw := c.cloneFlags != 0 && owner.isIn("T") // no signal of its own ends a frozen process 1
+				if !owner.isIn("Z") && !endsAtThaw {
 					promise.Broken(t, "epoch %d starts beside the old process", epoch)
 				}
 				if epoch != 2 {
@@ -141,7 +136,9 @@ func TestProcessIsGoneBeforeAStandbyStarts(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if !c.frozen {
+			if c.frozen {
+				_ = owner.Process.Signal(syscall.SIGCONT)
+			} else {
 				owner.prints(singleton.ErrLost.Error())
 			}
 			if end := fmt.Sprint(owner.Wait()); !slices.Contains(strings.Split(c.end, "|"), end) {
@@ -161,6 +158,33 @@ func TestStandsByAgainAfterALoss(t *testing.T) {
 	time.Sleep(lease / 2) // the old deadline must pass without a kill
 	natstest.Start(t, o)
 	owner.prints("epoch 2")
+}
+
+func TestOnLateKeepsTheProcessAlive(t *testing.T) {
+	scope.Slow(t)
+	t.Parallel()
+	o := &server.Options{JetStream: true}
+	s := natstest.Start(t, o)
+	late := make(chan struct{})
+	keepsAlive := singleton.Options{Lease: lease, OnLate: func(string) { close(late) }}
+	calls := make(chan uint64, 2)
+	ctx := limited(t)
+	result := make(chan error, 1)
+	nc := natstest.Connect(t, s.ClientURL())
+	go func() {
+		result <- keepsAlive.Run(ctx, nc, "solo", func(_ context.Context, epoch uint64) error {
+			calls <- epoch
+			<-late
+			return io.EOF
+		})
+	}()
+	first := <-calls
+	natstest.Stop(s)
+	<-late
+	natstest.Start(t, o)
+	if err := <-result; err != io.EOF || len(calls) != 1 || <-calls <= first {
+		t.Errorf("Run has returned %v, want the result of a second call with a higher epoch", err)
+	}
 }
 
 func TestRunReturns(t *testing.T) {

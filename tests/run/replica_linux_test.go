@@ -126,6 +126,35 @@ func TestReplicasWithTheDocumentedPermissions(t *testing.T) {
 	w.checkSays("", 2, "relay (has failed|is in a crash loop).*the function has")
 }
 
+func TestARunThatCantFinishIsNotRepeated(t *testing.T) {
+	rig.Slow(t)
+	t.Parallel()
+	for says, disturb := range map[string]func(*process){
+		"app is being stopped": func(p *process) { p.Signal(syscall.SIGTERM) },
+		"has lost the job":     func(p *process) { p.Kill() },
+	} {
+		t.Run(says, func(t *testing.T) {
+			w := newWorld(t)
+			s, _ := w.ownNATS(server.Options{JetStream: true})
+			due := time.Now().Add(-5 * time.Minute).Truncate(time.Minute)
+			job := due.UTC().Format("'report=4 15 * * *'")
+			first := w.replica("first", lease, job)
+			w.shows("regent why report", "the next run is due")
+			first.Terminate()
+			w.rewind(s.ClientURL(), "report", due)
+			w.write("report.busy", "")
+			owner := w.replica("owner", lease, job)
+			w.runsOn("report", "owner")
+			w.replica("next", lease, job)
+			disturb(owner)
+			w.shows("regent why report", "(?s)waits for its next run on regent@next.*was interrupted on regent@owner: .*"+says)
+			if calls := w.calls("report"); len(calls) != 1 {
+				promise.Broken(t, "a time has run twice: %v", calls)
+			}
+		})
+	}
+}
+
 func TestReplicasScaleWhileServersRestart(t *testing.T) {
 	rig.Slow(t)
 	w := newWorld(t)

@@ -41,6 +41,8 @@ type Options struct {
 	Store kv.Options // with Recreate, the candidate creates the bucket if it is missing
 	Note  func(candidate.Note)
 	Team  *Team // nil: the candidate is alone
+
+	Hint func(error) string // says what to do about an error of the store; nil: kv.Hint, which names flags of the command regent
 }
 
 // NewConfig checks a name and a lease, and returns the configuration of a new candidate in this process.

@@ -77,7 +77,7 @@ func (s *store) warnOfElections(b *kv.Store) {
 func (s *store) look(look candidate.Look, running bool) {
 	l, err := s.tryLook(look)
 	if last := s.Conn.LastError(); errors.Is(last, nats.ErrMaxSubscriptionsExceeded) && !s.wasLimited && !running {
-		s.post(candidate.Stop{Failure: candidate.End{Reason: candidate.GaveUp, Text: last.Error(), Hint: "a candidate needs 3 subscriptions. Raise max_subscriptions of this NATS account"}})
+		s.post(candidate.Stop{Failure: candidate.End{Reason: candidate.GaveUp, Text: last.Error(), Hint: "a candidate needs 3 subscriptions, and each further function of a program 2. Raise max_subscriptions of this NATS account"}})
 	}
 	if err != nil {
 		l = candidate.Looked{Error: s.explain(err)}
@@ -147,8 +147,15 @@ func (s *store) endIfHopeless(err error, running bool) {
 		}
 	}
 	if !running && slices.ContainsFunc(hopeless, func(e error) bool { return errors.Is(err, e) }) {
-		s.post(candidate.Stop{Failure: candidate.End{Reason: candidate.GaveUp, Text: err.Error(), Hint: kv.Hint(err)}})
+		s.post(candidate.Stop{Failure: candidate.End{Reason: candidate.GaveUp, Text: err.Error(), Hint: s.hint(err)}})
 	}
+}
+
+func (s *store) hint(err error) string {
+	if s.Hint != nil {
+		return s.Hint(err)
+	}
+	return kv.Hint(err)
 }
 
 // append adds an event to the history. It retries until the candidate ends.

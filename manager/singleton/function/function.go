@@ -3,12 +3,10 @@ package function
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 	"time"
 
-	"github.com/regent/regent/internal/host/firstprocess"
 	"github.com/regent/regent/internal/host/leaseclock"
 	"github.com/regent/regent/manager/internal/app/late"
 	"github.com/regent/regent/manager/internal/app/run"
@@ -16,40 +14,17 @@ import (
 	"github.com/regent/regent/policy/candidate"
 )
 
-// Options describe the work.
-type Options struct {
+// Work implements campaign.Work.
+type Work struct {
 	Config candidate.Config
-	Late   *late.Rule
+	Guard  *Guard
 	Lost   error // the cause of a call's context when the lease is about to end
 
 	// Body runs while the candidate owns the singleton. It must return soon after Tenure.Lost is closed.
 	Body func(*Tenure) candidate.Ended
-}
 
-// Work implements campaign.Work.
-type Work struct {
-	Options
-	kill    *leaseclock.Signal // nil if the kernel must not, or can't, end the program
-	present *Tenure            // only the candidate's loop uses the field
+	present *Tenure // only the candidate's loop uses the field
 }
-
-// New returns the work of one candidate. Close it when the candidate has ended.
-func New(o Options) (*Work, error) {
-	if !o.Late.EndsProgram() {
-		return &Work{Options: o}, nil
-	}
-	if err := firstprocess.Check(); err != nil {
-		return nil, err
-	}
-	kill, err := leaseclock.NewKill()
-	if err != nil && !errors.Is(err, errors.ErrUnsupported) {
-		return nil, err
-	}
-	return &Work{Options: o, kill: kill}, nil
-}
-
-// Close removes the kernel's timer.
-func (w *Work) Close() { w.kill.Close() }
 
 // Prepare implements campaign.Work. A function needs no preparation.
 func (*Work) Prepare(bool) {}
@@ -112,15 +87,15 @@ func (t *Tenure) checkLease() bool {
 
 func (t *Tenure) warn(deadline time.Duration) {
 	effect := "this program ends"
-	if !t.work.Late.EndsProgram() {
+	if !t.work.Guard.rule.EndsProgram() {
 		effect = "OnLate is called"
 	}
 	left := max(deadline-samehost.Boottime(), run.KillGrace).Round(time.Millisecond)
-	t.work.Late.Log.Warn(fmt.Sprintf("%s: the lease is lost. If the function does not return in time, %s", t.work.Config.Name, effect), "time_left", left)
+	t.work.Guard.rule.Log.Warn(fmt.Sprintf("%s: the lease is lost. If the function does not return in time, %s", t.work.Config.Name, effect), "time_left", left)
 }
 
 // Call makes one call of the function, and returns its result. start() must start the function in a goroutine.
-// Without the lease, Call starts nothing, and returns Options.Lost.
+// Without the lease, Call starts nothing, and returns Work.Lost.
 func (t *Tenure) Call(ctx context.Context, start func(context.Context) <-chan error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -128,7 +103,7 @@ func (t *Tenure) Call(ctx context.Context, start func(context.Context) <-chan er
 		return t.work.Lost
 	}
 	defer t.endCall()
-	return t.work.Late.Call(string(t.work.Config.Name), func() <-chan error { return start(ctx) })
+	return t.work.Guard.rule.Call(string(t.work.Config.Name), func() <-chan error { return start(ctx) })
 }
 
 func (t *Tenure) beginCall(cancel context.CancelCauseFunc) bool {
@@ -173,9 +148,7 @@ func (t *Tenure) arm() {
 		t.timers = append(t.timers, leaseclock.At(lateAt, t.enforce))
 		killAt = lateAt + late.LogMax // that is still within Lease.Kill
 	}
-	if t.work.kill.Arm(killAt) != nil {
-		panic("regent: can't set the timer that kills this process") // the arguments are valid, so the kernel has no reason
-	}
+	t.work.Guard.killAt(t, killAt)
 }
 
 // enforce applies the rule for late functions, unless the call has returned or the deadline has moved meanwhile.
@@ -184,7 +157,7 @@ func (t *Tenure) enforce() {
 	isLate := t.cancel != nil && !t.checkLease() && samehost.Boottime() >= t.deadline
 	t.mu.Unlock()
 	if name := string(t.work.Config.Name); isLate {
-		t.work.Late.Enforce(name, fmt.Sprintf("the function %s has not returned by the end of its lease", name))
+		t.work.Guard.rule.Enforce(name, fmt.Sprintf("the function %s has not returned by the end of its lease", name))
 	}
 }
 

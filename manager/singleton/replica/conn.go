@@ -48,8 +48,19 @@ func refusesRegent(err error) bool {
 	return strings.Contains(text, `"regent.`+cluster+".") || strings.Contains(text, `"$KV.regent_`+cluster+".")
 }
 
-func refusedError(err error) error {
-	return fmt.Errorf("%w (%s)", err, kv.Hint(kv.ErrNoRights))
+func refusedError(err error) error { return fmt.Errorf("%w (%s)", err, hint(kv.ErrNoRights)) }
+
+// hint is kv.Hint for a program, which has no flags.
+func hint(err error) string {
+	switch {
+	case errors.Is(err, kv.ErrNoRights):
+		return `give this NATS user the rights that docs/nats.md lists under "Permissions for one worker", for each function`
+	case errors.Is(err, kv.ErrNoJetStream):
+		return "start the NATS servers with JetStream (jetstream {} in the configuration, or -js), and enable it for this account"
+	case errors.Is(err, kv.ErrForeignBucket):
+		return "correct the settings of the bucket regent_" + cluster + " with nats stream edit, or use another NATS account"
+	}
+	return kv.Hint(err)
 }
 
 func closedError(nc *nats.Conn) error {

@@ -103,6 +103,11 @@ func defaultLease(grace time.Duration) time.Duration {
 // Run runs the candidates until ctx ends, and then returns nil. If the replica can't go on, Run stops all functions, and
 // returns the reason. Call it once.
 func (r *Replica) Run(ctx context.Context) error {
+	guard, err := function.NewGuard(r.late)
+	if err != nil {
+		return err
+	}
+	defer guard.Close()
 	function.WarnOfClose(r.conn, r.log, "Run then returns an error")
 	untilReturn, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
@@ -110,7 +115,7 @@ func (r *Replica) Run(ctx context.Context) error {
 	go r.watchConn(untilReturn, r.conn.LastError())
 	var candidates sync.WaitGroup
 	for _, f := range r.functions {
-		candidates.Go(func() { r.stop(r.campaign(untilReturn, f)) })
+		candidates.Go(func() { r.stop(r.campaign(untilReturn, f, guard)) })
 	}
 	select {
 	case <-ctx.Done():
@@ -125,7 +130,7 @@ func (r *Replica) Run(ctx context.Context) error {
 }
 
 // campaign runs the candidate of one function, and returns why it has ended. The calls of the function get the values of ctx.
-func (r *Replica) campaign(ctx context.Context, f Function) error {
+func (r *Replica) campaign(ctx context.Context, f Function, guard *function.Guard) error {
 	config, err := campaign.NewConfig(f.Name, r.timing.Lease)
 	if err != nil {
 		return err
@@ -137,12 +142,8 @@ func (r *Replica) campaign(ctx context.Context, f Function) error {
 		config.Schedule = f.schedule()
 		body = func(t *function.Tenure) candidate.Ended { return r.keepTimes(ctx, f, t) }
 	}
-	work, err := function.New(function.Options{Config: config, Late: r.late, Lost: run.ErrFenced, Body: body})
-	if err != nil {
-		return err
-	}
-	defer work.Close()
-	o := campaign.Options{Config: config, Conn: r.conn, Store: kv.Options{Cluster: cluster, Recreate: true}, Note: function.NotesTo(r.log), Team: &r.team}
+	work := &function.Work{Config: config, Guard: guard, Lost: run.ErrFenced, Body: body}
+	o := campaign.Options{Config: config, Conn: r.conn, Store: kv.Options{Cluster: cluster, Recreate: true}, Note: function.NotesTo(r.log), Team: &r.team, Hint: hint}
 	switch end := campaign.Run(r.stopping, o, work); {
 	case r.conn.IsClosed():
 		return closedError(r.conn)

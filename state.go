@@ -10,8 +10,8 @@ import (
 
 // State is what a peer knows about its cluster.
 type State struct {
-	// Ready says that this peer could take over any function, and has all records. So a rolling deployment may stop the
-	// next peer. It is false without a quorum, and as soon as the context of Run ends.
+	// Ready says that this peer could take over any function, and has all records. While all peers are ready, a rolling
+	// deployment may stop one. It is false without a quorum, and as soon as the context of Run ends.
 	Ready bool
 	// Quorum says that the cluster can store its records, as far as this peer can tell. Without a quorum, the functions soon stop.
 	Quorum bool

@@ -19,12 +19,14 @@ func (n unstableNode) Footing() program.Footing {
 	if !n.running.Load() {
 		return program.Footing{}
 	}
-	st, all := n.agent.Status(), n.roster.Get().Current()
+	st, roster := n.agent.Status(), n.roster.Get()
+	all := roster.Current()
+	becomesVoter := slices.Contains(roster.Target(), n.Name()) && !slices.Contains(all, n.Name())
 	up := n.reporter.sources.Load().reachable(all, st)
 	return program.Footing{
 		Quorum:  2*len(up) > len(all) && n.reporter.canWrite(),
 		IsUp:    st.Phase == machine.PhaseUp && st.Session != "" && len(st.Waiting) == 0,
-		Current: n.seat.Behind() == "",
+		Current: n.seat.Behind() == "" && !becomesVoter,
 	}
 }
 

@@ -71,6 +71,11 @@ func runChild(parent int) {
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
 	go f.listen(messages, stop)
+	go func() {
+		for range time.Tick(aliveEvery) {
+			<-f.out.send(toProgram{})
+		}
+	}()
 	log := slog.New(logSender{to: gob.NewEncoder(os.NewFile(logFD, "log")), level: &f.level})
 	err = runForProgram(ctx, *first.Settings, f, log)
 	<-f.out.send(toProgram{Ended: err.Error()})

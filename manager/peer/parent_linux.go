@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -31,6 +32,8 @@ const (
 	stopMargin = 30 * time.Second // a node that needs this much longer to stop than its functions hangs
 )
 
+var errNoNode = fmt.Errorf("%w: the process of the node does not answer", manager.ErrFenced)
+
 // parent is the program's side of the child.
 type parent struct {
 	Program
@@ -44,6 +47,7 @@ type parent struct {
 	logged <-chan struct{} // closed after the child's last line
 
 	sending sync.Mutex
+	silent  atomic.Int64 // for how many turns of watchSilence
 
 	mu    sync.Mutex
 	calls map[callID]ownCall
@@ -72,8 +76,9 @@ func (p Program) runInChild(ctx context.Context, rule *late.Rule) error {
 		}
 	})
 	defer stopSignals()
+	defer async.Start(context.Background(), par.watchSilence)()
 	defer context.AfterFunc(ctx, func() {
-		par.send(toNode{Stop: true})
+		go par.send(toNode{Stop: true})               // a child that stands still reads nothing
 		finishAndReturn := 2 * p.Timing.StopTimeout() // a run of a job gets that time twice
 		if !async.ReceiveWithin(context.Background(), par.ended, finishAndReturn+stopMargin) {
 			_ = par.child.Kill()
@@ -173,26 +178,41 @@ func (p Program) newLogins() (*keys.AppLogins, error) {
 func (par *parent) end() string {
 	_ = par.child.Kill()
 	<-par.ended
-	par.endCalls()
+	par.endCalls("has died")
 	_ = par.socket.Close() // not earlier: the node takes that for the end of all functions
 	par.leash.Close()
 	async.ReceiveWithin(context.Background(), par.logged, lastLogMax)
 	return par.state.String()
 }
 
+// watchSilence is for a child that stands still. Without OnLate, the kernel ends it in time, and the leash ends the program.
+// It counts turns, because the program may have stood still too.
+func (par *parent) watchSilence(ctx context.Context) {
+	limit := int64((par.Timing.Lease - par.Timing.Grace) / aliveEvery)
+	for async.Sleep(ctx, aliveEvery) {
+		if par.silent.Add(1) != limit {
+			continue
+		}
+		par.Show(View{})
+		if !par.rule.EndsProgram() {
+			par.endCalls("stands still")
+		}
+	}
+}
+
 // endCalls applies the rule to the functions that have lost their node. Without OnLate, the leash has ended the program already.
-func (par *parent) endCalls() {
+func (par *parent) endCalls(fate string) {
 	par.mu.Lock()
 	calls := slices.Collect(maps.Values(par.calls))
 	par.mu.Unlock()
 	for _, c := range calls {
-		c.cancel(manager.ErrFenced)
+		c.cancel(errNoNode)
 	}
 	grace, cancel := context.WithTimeout(context.Background(), par.Timing.Grace)
 	defer cancel()
 	for _, c := range calls {
 		if par.rule.EndsProgram() || !async.Receive(grace, c.over) {
-			par.rule.Enforce(c.name, "the process of the node has died while the function "+c.name+" ran")
+			par.rule.Enforce(c.name, fmt.Sprintf("the function %s still runs, and the process of its node %s", c.name, fate))
 		}
 		<-c.over
 	}
@@ -207,13 +227,18 @@ func (par *parent) send(m toNode) {
 
 // obey returns why the node has ended, or "" if it has died.
 func (par *parent) obey(messages *json.Decoder) string {
+	var view View
 	for {
 		var m toProgram
-		switch err := messages.Decode(&m); {
-		case err != nil, m.Ended != "":
+		if err := messages.Decode(&m); err != nil || m.Ended != "" {
 			return m.Ended
-		case m.View != nil:
-			par.Show(*m.View)
+		}
+		par.silent.Store(0)
+		if m.View != nil {
+			view = *m.View
+		}
+		par.Show(view) // also if it is the same, because watchSilence may have withdrawn it
+		switch {
 		case m.Cancel != nil:
 			par.cancel(m.Cancel)
 		case m.Late != nil:
@@ -236,8 +261,12 @@ func (par *parent) begin(b beginning) error {
 	c := ownCall{name: string(b.Start.App), cancel: cancel, over: make(chan struct{})}
 	par.calls[b.Call] = c
 	par.logins.ForFunction(ctx, &b.Start, b.NATSURL)
+	await := par.start(ctx, b.Start, par.rule)
 	go func() {
-		err := par.call(ctx, b.Start, par.rule)
+		err := await()
+		if context.Cause(ctx) == errNoNode { // the node has not asked for this end, and must not take it for a success
+			err = errNoNode
+		}
 		cancel(nil)
 		par.forget(b.Call)
 		close(c.over)

@@ -34,7 +34,7 @@ type Program struct {
 	Code   map[string]Function
 	OnLate func(name string) // may be nil
 	Log    *slog.Logger
-	Show   func(View) // is called after each change, and must not block
+	Show   func(View) // is called at least after each change, and must not block
 }
 
 // Run runs the node until ctx ends. The error says why it has ended earlier.
@@ -54,7 +54,7 @@ func (p Program) runInProgram(ctx context.Context, rule *late.Rule) error {
 	o.Logger = p.Log
 	v := &viewer{settings: p.Settings, show: p.Show}
 	for name := range p.Code {
-		o.Apps[name] = v.app(func(ctx context.Context, s manager.Start) error { return p.call(ctx, s, rule) })
+		o.Apps[name] = v.app(func(ctx context.Context, s manager.Start) error { return p.start(ctx, s, rule)() })
 	}
 	if v.node, err = manager.New(o); err != nil {
 		return err
@@ -62,10 +62,10 @@ func (p Program) runInProgram(ctx context.Context, rule *late.Rule) error {
 	return errorOf(v.run(ctx))
 }
 
-// call returns when a function has returned, or the program has given it up.
-func (p Program) call(ctx context.Context, s manager.Start, rule *late.Rule) error {
+// start calls a function. await() returns when that has returned, or the program has given it up.
+func (p Program) start(ctx context.Context, s manager.Start, rule *late.Rule) (await func() error) {
 	name := string(s.App)
-	return rule.Call(name, func() <-chan error {
+	return rule.Start(name, func() <-chan error {
 		return run.Call("Run", p.Log.With("app", name), func() error { return p.Code[name](ctx, s) })
 	})
 }

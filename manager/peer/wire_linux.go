@@ -55,7 +55,7 @@ func (r *returned) err() error {
 	return nil
 }
 
-// toProgram is a message from the node. The first one is empty.
+// toProgram is a message from the node. An empty one only shows that the child is alive.
 type toProgram struct {
 	View   *View
 	Begin  *beginning

@@ -75,6 +75,18 @@ func TestWithOnLateAProgramOutlivesItsNode(t *testing.T) {
 	k.programs[0].Says("regent: the process of the node has died")
 }
 
+func TestWithOnLateAFunctionLearnsOfAChildThatStandsStill(t *testing.T) {
+	k := newTickers(t, withChild, "ONLATE=yes")
+	k.start(0, 1)
+	k.programs[0].Says("ready: true")
+	k.awaitCalls(0, 1)
+	k.signalNode(0, syscall.SIGSTOP)
+	k.programs[0].Says("ready: false")
+	k.programs[0].Says("the function is canceled: fenced")
+	k.signalNode(0, syscall.SIGCONT)
+	k.awaitCalls(0, 2)
+}
+
 func TestAProgramThatHangsIsReplaced(t *testing.T) {
 	rig.Slow(t)
 	k := newTickers(t, withChild)

@@ -2,9 +2,11 @@ package firstprocess
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"os/signal"
 	"slices"
+	"strconv"
 	"syscall"
 	"time"
 
@@ -18,22 +20,32 @@ import (
 // If the child can't start, Main returns, and the program goes on as process 1.
 func Main() {
 	if os.Getpid() != 1 {
+		tellParent()
 		return
 	}
 	program, err := os.Executable()
 	if err != nil {
 		return
 	}
+	var arrival [2]int // the child inherits this pipe
+	if unix.Pipe(arrival[:]) != nil {
+		return
+	}
+	unix.CloseOnExec(arrival[0])
+	env := append(os.Environ(), fmt.Sprint(arrivalVariable, "=", arrival[1]))
 	signals := make(chan os.Signal, 64)
 	catch(signals)
 	// The child inherits all open files. It gets its own process group, or a Ctrl-C would reach it twice.
 	sys := &syscall.SysProcAttr{Setpgid: true}
 	sys.Ctty, sys.Foreground = ownTerminal()
-	child, err := syscall.ForkExec(program, os.Args, &syscall.ProcAttr{Env: os.Environ(), Files: []uintptr{0, 1, 2}, Sys: sys})
+	child, err := syscall.ForkExec(program, os.Args, &syscall.ProcAttr{Env: env, Files: []uintptr{0, 1, 2}, Sys: sys})
+	_ = unix.Close(arrival[1]) // Linux frees a descriptor in any case
 	if err != nil {
+		_ = unix.Close(arrival[0])
 		signal.Stop(signals)
 		return
 	}
+	go awaitArrival(arrival[0])
 	go func() {
 		for s := range signals {
 			_ = unix.Kill(child, s.(syscall.Signal)) // fails only if the child has ended
@@ -42,6 +54,32 @@ func Main() {
 	code := reapUntilEndOf(child)
 	awaitNodes()
 	os.Exit(code)
+}
+
+// arrivalVariable names the descriptor on which the child says that it has reached Main.
+const arrivalVariable = "REGENT_ARRIVAL_FD"
+
+// arrivalMax is a variable for the test.
+var arrivalMax = 10 * time.Second
+
+func tellParent() {
+	fd, err := strconv.Atoi(os.Getenv(arrivalVariable))
+	if err != nil || os.Getppid() != 1 {
+		return
+	}
+	_ = os.Unsetenv(arrivalVariable) // the name is valid
+	_, _ = unix.Write(fd, []byte{0}) // without it, the parent only prints a line
+	_ = unix.Close(fd)
+}
+
+// awaitArrival explains a child that hangs before main. Process 1 keeps all that its packages have opened, such as a lock.
+func awaitArrival(fd int) {
+	warning := time.AfterFunc(arrivalMax, func() {
+		fmt.Fprintf(os.Stderr, "regent: Main has started this program again, and that copy has not reached main within %v. "+
+			"A package may wait for a lock or a file when it is initialized a second time. Open that file in main, or remove the call of Main\n", arrivalMax)
+	})
+	_, _ = os.NewFile(uintptr(fd), "arrival").Read(make([]byte, 1)) // an error means that the child has ended
+	warning.Stop()
 }
 
 // NodeName is what ps calls the node of a Go program.

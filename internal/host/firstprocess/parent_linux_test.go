@@ -20,6 +20,12 @@ func TestMain(m *testing.M) {
 		m.Run()
 		return
 	}
+	if os.Getenv("HANGS") != "" {
+		arrivalMax = 100 * time.Millisecond
+		if os.Getpid() != 1 {
+			time.Sleep(time.Hour)
+		}
+	}
 	Main()
 	signals := make(chan os.Signal, 10)
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGUSR1, syscall.SIGTERM)
@@ -119,6 +125,12 @@ func TestChildGetsTheTerminal(t *testing.T) {
 	p.prints("got interrupt")
 	fmt.Fprintln(terminal, "\x1aafter Ctrl-Z")
 	p.prints("after Ctrl-Z")
+}
+
+func TestProcess1ExplainsAChildThatHangsBeforeMain(t *testing.T) {
+	p := inContainer(t, "sh", "-c", `HANGS=1 exec "$0" "$@" 2>&1`)
+	p.start()
+	p.prints("that copy has not reached main")
 }
 
 func TestProcess1GoesOnIfItCannotStartAChild(t *testing.T) {

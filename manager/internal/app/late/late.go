@@ -41,12 +41,19 @@ func (r *Rule) EndsProgram() bool { return r.Instead == nil }
 
 // Call calls start(), which starts the function in a goroutine, and waits for the function's result.
 // It stops waiting when Instead has returned. The function is then not called again until it has returned.
-func (r *Rule) Call(name string, start func() <-chan error) error {
+func (r *Rule) Call(name string, start func() <-chan error) error { return r.Start(name, start)() }
+
+// Start is the first half of Call. From then on, Enforce knows the call.
+func (r *Rule) Start(name string, start func() <-chan error) (await func() error) {
 	c, isNew := r.begin(name)
 	if !isNew {
-		return ErrStillRuns
+		return func() error { return ErrStillRuns }
 	}
 	result := start()
+	return func() error { return r.await(name, c, result) }
+}
+
+func (r *Rule) await(name string, c *call, result <-chan error) error {
 	select {
 	case err := <-result:
 		r.forget(name)

@@ -160,12 +160,12 @@ func TestReplicasScaleWhileServersRestart(t *testing.T) {
 	w := newWorld(t)
 	servers := rig.StartServers(t, "")
 	w.Env = append(w.Env, "NATS_URL="+rig.URLs(servers))
-	var services, jobs []string
-	functions := ""
+	var services, jobs, words []string
 	for i := range 10 {
 		services, jobs = append(services, fmt.Sprint("service", i)), append(jobs, fmt.Sprint("job", i))
-		functions += fmt.Sprintf(" service%d 'job%[1]d=* * * * *'", i)
+		words = append(words, services[i], fmt.Sprintf("'%s=* * * * *'", jobs[i]))
 	}
+	functions := strings.Join(words, " ")
 	var up []*process
 	add := func() { up = append(up, w.replica(fmt.Sprint("r", len(w.processes)), 0, functions)) }
 	killOldest := func() {

@@ -290,3 +290,20 @@ func TestRunNamesEachMistakeWithConn(t *testing.T) {
 	}
 	all.Wait()
 }
+
+// A program that asks "am I the owner?" must not hear yes for the record of its former life.
+func TestARestartedReplicaDoesNotTakeItselfForTheOwner(t *testing.T) {
+	f := newFleet(t)
+	crashed := f.run(f.cluster("a", "relay"))
+	f.await([]string{"relay"}, crashed)
+	epoch := crashed.State().Functions["relay"].Epoch
+	crashed.Conn.Close()
+	if err := crashed.result(); err == nil {
+		t.Error("Run has returned nil for a closed connection")
+	}
+	next := f.run(f.cluster("a", "relay"))
+	wait.For(t, "the replica is ready", func() bool { return next.State().Ready })
+	if s := next.State().Functions["relay"]; s.Owner != "" && s.Epoch == epoch {
+		t.Errorf("the state is %+v", s)
+	}
+}

@@ -63,7 +63,10 @@ func newCluster() (*regent.Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &regent.Cluster{Conn: nc, Self: self}, nil
+	if self == "" { // the metrics compare Self with the owner
+		self, err = os.Hostname()
+	}
+	return &regent.Cluster{Conn: nc, Self: self}, err
 }
 
 func addFunctions(c *regent.Cluster) {

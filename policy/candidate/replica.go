@@ -83,7 +83,9 @@ func (m *Machine) hasOwner(now time.Duration) bool {
 	if m.view.Record.Process == m.Process {
 		return now < m.Deadline()-m.Warning()
 	}
-	return m.view.current(now).Active()
+	s := m.view.current(now)
+	isFormerLife := s.Record.program().Self == m.Replica.self && s.Age > now-m.born // a twin would have renewed since
+	return s.Active() && !isFormerLife
 }
 
 // lookEvery returns how long the candidate waits for the announcement of a renewal, before it reads the record.

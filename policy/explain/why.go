@@ -289,7 +289,7 @@ func functionRule(a *status.App) string {
 	case a.State == status.AppRunning:
 		return fmt.Sprintf("%s is a function of a Go program, and stays on the replica that has claimed it. To move it, stop %s. %s", a.Name, a.Node, history)
 	case a.IsFailedSingleton():
-		return fmt.Sprintf("%s is a function of a Go program, and no replica runs it now. After a crash, a replica calls it again within 30 s. "+
+		return fmt.Sprintf("%s is a function of a Go program, and no replica runs it now. A regent.Cluster calls a crashed function again within 30 s. "+
 			"If no replica is up, start one. If the program no longer has this function, run: regent forget %[1]s", a.Name)
 	}
 	return fmt.Sprintf("%s is a function of a Go program, and no replica runs it now. %s", a.Name, history)

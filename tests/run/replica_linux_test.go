@@ -223,3 +223,12 @@ func TestReplicasScaleWhileServersRestart(t *testing.T) {
 	}
 	w.must("regent verify")
 }
+
+func TestAReplicaThatCantGoOnFailsTheCheck(t *testing.T) {
+	w := newWorld(t)
+	may := workerPermissions("relay", "report")
+	may.Publish.Deny = []string{"$KV.regent_default.singleton.report.job"}
+	w.ownNATS(server.Options{JetStream: true, NoAuthUser: "worker", Users: []*server.User{{Username: "worker", Password: "p", Permissions: may}}})
+	w.replica("only", lease, "relay report=@daily").exits(1, `singleton\.report\.job`)
+	w.checkSays("", 2, "report .*its replica can't go on")
+}

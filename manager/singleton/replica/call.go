@@ -27,18 +27,21 @@ func (r *Replica) serve(ctx context.Context, f Function, t *function.Tenure) can
 	}
 	end := r.call(ctx, f, t, s)
 	if end.cause != nil {
-		return stopped
+		return r.stopped()
 	}
-	why := "it has returned nil before its context has ended"
-	if end.err != nil {
-		why = reasonOf(end.err)
-	}
+	why := reasonOf(end.err)
 	t.Report(candidate.Returned{Ended: policy.TimeOf(time.Now()), Error: why})
 	return candidate.Ended{Outcome: candidate.Failed, Text: "has crashed: " + why}
 }
 
-// stopped ends a tenure in order. Package function corrects it if the lease is lost.
-var stopped = candidate.Ended{Outcome: candidate.Succeeded, Text: "was stopped with its replica", Requested: true}
+// stopped ends a tenure with its replica. Package function corrects the result if the lease is lost.
+// A stop that the program has not asked for fails the check, unless another replica takes over.
+func (r *Replica) stopped() candidate.Ended {
+	if why := context.Cause(r.stopping); why != nil && !errors.Is(why, errAsked) {
+		return candidate.Ended{Outcome: candidate.Killed, Text: "was stopped, because its replica can't go on: " + reasonOf(why)}
+	}
+	return candidate.Ended{Outcome: candidate.Succeeded, Text: "was stopped with its replica", Requested: true}
+}
 
 func (r *Replica) start(f Function, t *function.Tenure) run.Start {
 	return run.Start{App: policy.App(f.Name), Node: r.node, Epoch: t.Epoch, StartType: policy.StartNormal}

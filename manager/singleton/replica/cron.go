@@ -8,6 +8,7 @@ import (
 
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/kv"
+	"github.com/regent/regent/manager/internal/app/late"
 	"github.com/regent/regent/manager/singleton/function"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/applying/program"
@@ -41,6 +42,9 @@ type cron struct {
 
 // keepTimes is the tenure of a function of Cron. It returns when the last run is over.
 func (r *Replica) keepTimes(ctx context.Context, f Function, t *function.Tenure) candidate.Ended {
+	if r.late.StillRuns(f.Name) { // each time would be used up and fail, so another replica should have the job
+		return candidate.Ended{Outcome: candidate.Failed, Text: "can't run: " + late.ErrStillRuns.Error()}
+	}
 	times, err := calendar.New(f.Cron, f.Zone, time.LoadLocation)
 	if err != nil { // the file of the zone has vanished since the start
 		return candidate.Ended{Outcome: candidate.Failed, Text: "has no times: " + reasonOf(err)}
@@ -55,7 +59,7 @@ func (r *Replica) keepTimes(ctx context.Context, f Function, t *function.Tenure)
 	if c.running != nil { // the store does not get this result, so the next owner reports the run as interrupted
 		c.conclude(<-c.running)
 	}
-	return stopped
+	return r.stopped()
 }
 
 func (c *cron) goesOn() bool {

@@ -33,7 +33,7 @@ const cluster = "default"
 // Function is a function with its code. The caller has checked it.
 type Function struct {
 	program.Function
-	Code func(context.Context, run.Start) error
+	Code func(context.Context, run.Start) error // a function of Go returns nil only after its context has ended
 }
 
 // Options have the fields of regent.Cluster.

@@ -67,6 +67,13 @@ func (r *Rule) await(name string, c *call, result <-chan error) error {
 	}
 }
 
+// StillRuns reports whether a call of the function has not returned.
+func (r *Rule) StillRuns(name string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.calls[name] != nil
+}
+
 func (r *Rule) begin(name string) (_ *call, isNew bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -59,7 +59,7 @@ func (m *mixed) apps(name string) func(*manager.Options) {
 		}
 		o.Apps["bad"] = make(testApp{fail: errors.New("no licence")})
 		o.Apps["deaf"] = make(testApp{deaf: m.deaf})
-		o.Abort = func(reason string) { m.aborted <- reason; <-m.deaf }
+		o.Abort = func(_ manager.App, reason error) { m.aborted <- reason.Error(); <-m.deaf }
 	}
 }
 

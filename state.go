@@ -10,7 +10,7 @@ import (
 
 // State is what a peer knows about its cluster.
 type State struct {
-	// Ready says that this peer could take over any function, and has all records. While all peers are ready, a rolling
+	// Ready says that this peer has joined the others, and has all records. While all peers are ready, a rolling
 	// deployment may stop one. It is false without a quorum, and as soon as the context of Run ends.
 	Ready bool
 	// Quorum says that the cluster can store its records, as far as this peer can tell. Without a quorum, the functions soon stop.

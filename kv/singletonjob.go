@@ -2,7 +2,11 @@ package kv
 
 import (
 	"context"
+	"errors"
+	"math"
 	"strings"
+
+	"github.com/google/uuid"
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/job"
@@ -36,4 +40,14 @@ func (s *Store) WriteSingletonJob(ctx context.Context, r job.Record, expect poli
 	}
 	rev, _, err := s.CASKey(ctx, singletonKey(r.App)+jobSuffix, value, expect, "")
 	return rev, err
+}
+
+// TrySingletonJob finds out whether this login may write the record of a job. Its write expects a revision that no key has, so it changes nothing.
+func (s *Store) TrySingletonJob(ctx context.Context, name policy.App) error {
+	key, never := singletonKey(name)+jobSuffix, policy.Revision(math.MaxInt64)
+	_, err := s.records.publish(ctx, s.message(key, nil, &never, uuid.NewString()))
+	if errors.Is(err, errConflict) {
+		return nil
+	}
+	return wrap(err, "write %s", key)
 }

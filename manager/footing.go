@@ -11,6 +11,7 @@ import (
 	"github.com/regent/regent/policy/applying/program"
 	"github.com/regent/regent/policy/job"
 	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/voters"
 )
 
@@ -27,6 +28,7 @@ func (n unstableNode) Footing() program.Footing {
 		Quorum:  2*len(up) > len(all) && n.reporter.canWrite(),
 		IsUp:    st.Phase == machine.PhaseUp && st.Session != "" && len(st.Waiting) == 0,
 		Current: n.seat.Behind() == "" && !becomesVoter,
+		Grows:   len(n.opts.Peers) > 1 && slices.Equal(all, []node.Name{n.Name()}),
 	}
 }
 

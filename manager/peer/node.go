@@ -42,7 +42,7 @@ func (s Settings) options(endsProgram bool, isLate func(name, why string)) (mana
 
 func (s Settings) whyLate(app manager.App, reason error) string {
 	if errors.Is(reason, run.ErrStopTimeout) {
-		return fmt.Sprintf("the function %s has not returned within %v of a planned stop", app, s.Timing.StopTimeout())
+		return fmt.Sprintf("the function %s has ignored a planned stop for more than %v", app, s.Timing.StopTimeout())
 	}
 	return fmt.Sprintf("the function %s has not returned by the end of the lease, and another peer may take it", app)
 }

@@ -204,9 +204,12 @@ func TestTheVotersFollowThePeers(t *testing.T) {
 	k.await("1 server", "status")
 	k.programs[0].Terminate()
 	k.start(0, 3)
-	k.programs[0].Says("the voters change")
-	k.await("the voters are now", "events")
-	k.awaitWell()
+	k.programs[0].Says("ready: true")
+	k.programs[1].Says("ready: true")
+	k.programs[2].Says("ready: true")
+	if log := k.programs[0].Stderr(); strings.Index(log, "ready: true") < strings.Index(log, "the voters change") {
+		t.Errorf("the only voter was ready before the others voted:\n%s", log)
+	}
 	k.programs[0].Kill()
 	k.awaitCalls(1, 1)
 	k.checkOrder()

@@ -224,11 +224,26 @@ func TestReplicasScaleWhileServersRestart(t *testing.T) {
 	w.must("regent verify")
 }
 
+// denied starts a server whose worker has the documented rights, except for one subject.
+func (w *world) denied(subject string) {
+	may := workerPermissions("relay", "report")
+	may.Publish.Deny = []string{subject}
+	w.ownNATS(server.Options{JetStream: true, NoAuthUser: "worker", Users: []*server.User{{Username: "worker", Password: "p", Permissions: may}}})
+}
+
 func TestAReplicaThatCantGoOnFailsTheCheck(t *testing.T) {
 	w := newWorld(t)
-	may := workerPermissions("relay", "report")
-	may.Publish.Deny = []string{"$KV.regent_default.singleton.report.job"}
-	w.ownNATS(server.Options{JetStream: true, NoAuthUser: "worker", Users: []*server.User{{Username: "worker", Password: "p", Permissions: may}}})
-	w.replica("only", lease, "relay report=@daily").exits(1, `singleton\.report\.job`)
-	w.checkSays("", 2, "report .*its replica can't go on")
+	w.denied("regent.default.event.>")
+	w.replica("only", lease, "relay").exits(1, `regent\.default\.event`)
+	w.checkSays("", 2, "relay .*its replica can't go on")
+}
+
+func TestAReplicaWithoutTheRightForItsJobIsNeverReady(t *testing.T) {
+	w := newWorld(t)
+	w.denied("$KV.regent_default.singleton.report.job")
+	p := w.start(fmt.Sprintf("%s only 1m relay report=@daily", rig.Build(t, "./tests/internal/replica")))
+	p.exits(1, `singleton\.report\.job`)
+	if strings.Contains(p.Stderr(), "ready") {
+		t.Errorf("the replica was ready:\n%s", p.Stderr())
+	}
 }

@@ -9,7 +9,9 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/kv"
+	"github.com/regent/regent/policy"
 )
 
 // Which faults of the connection end the replica?
@@ -37,6 +39,34 @@ func (r *Replica) watchConn(ctx context.Context, earlier error) {
 	}
 	close(r.closed) // first, so that the functions get the right cause
 	r.stop(closedError(r.conn))
+}
+
+// checkJobRights finds a missing right before the replica is ready, so that a deploy stops before it has replaced the healthy
+// replicas. Otherwise only the owner of a job would notice.
+func (r *Replica) checkJobRights() {
+	for _, f := range r.functions {
+		for f.IsJob && !r.mayWriteJob(f) {
+			if !async.Sleep(r.stopping, retryPause) {
+				return
+			}
+		}
+	}
+	r.hasRights.Store(true)
+}
+
+// mayWriteJob stops the replica if the answer is no. It also returns false while there is no answer.
+func (r *Replica) mayWriteJob(f Function) bool {
+	bucket := r.team.Bucket()
+	if bucket == nil {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(r.stopping, requestMax)
+	defer cancel()
+	err := bucket.TrySingletonJob(ctx, policy.App(f.Name))
+	if errors.Is(err, kv.ErrNoRights) {
+		r.stop(fmt.Errorf("function %q: %w", f.Name, refusedError(err)))
+	}
+	return err == nil
 }
 
 // refusesRegent reads the text of the error, because nats.go has the subject nowhere else.

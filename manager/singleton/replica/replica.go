@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
@@ -61,6 +62,8 @@ type Replica struct {
 	stopping context.Context // ends when the replica begins to stop
 	stop     context.CancelCauseFunc
 	closed   chan struct{} // the connection is closed
+
+	hasRights atomic.Bool // see checkJobRights
 }
 
 // errAsked is the cause of a stop that the program has asked for.
@@ -114,6 +117,7 @@ func (r *Replica) Run(ctx context.Context) error {
 	go function.LeaveSilentServers(untilReturn, r.conn, r.timing.Lease)
 	go r.watchConn(untilReturn, r.conn.LastError())
 	var candidates sync.WaitGroup
+	candidates.Go(r.checkJobRights)
 	for _, f := range r.functions {
 		candidates.Go(func() { r.stop(r.campaign(untilReturn, f, guard)) })
 	}
@@ -160,7 +164,7 @@ func (r *Replica) State() program.State {
 	r.team.Lock()
 	defer r.team.Unlock()
 	s := program.State{Quorum: isConnected && r.known.StoreWorks(), Functions: map[string]program.FunctionState{}}
-	s.Ready = s.Quorum && r.known.HasReadAll() && r.stopping.Err() == nil
+	s.Ready = s.Quorum && r.known.HasReadAll() && r.hasRights.Load() && r.stopping.Err() == nil
 	now := samehost.Boottime()
 	for _, f := range r.functions {
 		seen := r.known.Sight(policy.App(f.Name), now)

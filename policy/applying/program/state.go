@@ -33,10 +33,11 @@ type Footing struct {
 	Quorum  bool // most voters are up, and the store has taken the latest renewals
 	IsUp    bool // the node has its lease, waits for nothing, and does not stop
 	Current bool // the node knows of no gap in its replica of the records
+	Grows   bool // the node is still the only voter of several peers, so its stop would stop all
 }
 
 // IsFirm reports whether the peer has no trouble.
-func (f Footing) IsFirm() bool { return f.Quorum && f.IsUp && f.Current }
+func (f Footing) IsFirm() bool { return f.Quorum && f.IsUp && f.Current && !f.Grows }
 
 // Describe returns the states of a peer's functions. recordOf returns nil for a job without a record.
 func (p Peers) Describe(functions []Function, apps []status.App, recordOf func(policy.App) *job.Record) map[string]FunctionState {

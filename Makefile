@@ -86,6 +86,7 @@ compile-tests:
 	$(GOTESTSUM) >/dev/null
 
 test: ## run this after each change; needs only Go, and takes two to three minutes on two cores
+	@$(if $(RECORD),$(GOTESTSUM) >/dev/null) # otherwise one job may run this program while the other still writes it
 	@$(MAKE) --no-print-directory -k -j2 test-packages test-stories
 
 # Most of these tests have small heaps, so Go would collect garbage all the time.

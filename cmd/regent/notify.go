@@ -53,13 +53,14 @@ with "possible_duplicate": true.
 With --events, you get no incidents, but every event of the types that you name.`,
 		Example: `  regent notify --webhook https://chat.example/hooks/oncall
   regent notify --webhook https://chat.example/hooks/oncall --format mattermost --test
+  regent notify --webhook https://ntfy.example/oncall --format ntfy
   regent notify --events failover,node_down -- ./page-me.sh`,
 		Args: cobra.ArbitraryArgs,
 		RunE: f.execute,
 	}
 	fs := cmd.Flags()
 	fs.StringVar(&f.webhook, "webhook", "", "post each message to `URL` (default $REGENT_WEBHOOK, which other users can't see)")
-	fs.StringVar((*string)(&f.format), "format", string(notice.JSON), "the `FORMAT` that the webhook expects: json, slack or mattermost")
+	fs.StringVar((*string)(&f.format), "format", string(notice.JSON), "the `FORMAT` that the webhook expects: json, slack, mattermost or ntfy")
 	fs.StringSliceVar(&f.events, "events", nil, "send single events of these `TYPES`, or all; separate them by commas")
 	fs.StringVar((*string)(&f.Filter.App), "app", "", "send only what concerns `APP`")
 	fs.StringVar(&f.Name, "name", "", "processes with the same `NAME` share the work (default: a hash of the receiver and the filters)")
@@ -132,8 +133,8 @@ func (f *notifyFlags) chooseReceiver(command []string) error {
 	switch u, err := url.Parse(f.webhook); {
 	case (f.webhook == "") == (len(command) == 0), len(command) > 0 && f.command.ArgsLenAtDash() != 0:
 		return withHelp(f.command, usage("notify", "expected either --webhook URL, or -- and then a command"))
-	case !slices.Contains([]notice.Format{notice.JSON, notice.Slack, notice.Mattermost}, f.format):
-		return usage("--format", "expected json, slack or mattermost, found %q", f.format)
+	case !slices.Contains(notice.Formats, f.format):
+		return usage("--format", "expected json, slack, mattermost or ntfy, found %q", f.format)
 	case len(command) > 0 && f.format != notice.JSON:
 		return usage("--format", "a command always gets json. Remove the flag, or use --webhook")
 	case len(command) > 0:

@@ -56,7 +56,9 @@ func Webhook(address string, format notice.Format) Receiver {
 		request, err := http.NewRequestWithContext(ctx, http.MethodPost, address, bytes.NewReader(format.Body(n)))
 		var answer *http.Response
 		if err == nil {
-			request.Header.Set("Content-Type", "application/json")
+			for name, value := range format.Headers(n) {
+				request.Header.Set(name, value)
+			}
 			answer, err = client.Do(request)
 		}
 		if e, ok := errors.AsType[*url.Error](err); ok {
@@ -71,7 +73,7 @@ func Webhook(address string, format notice.Format) Receiver {
 		defer func() { _ = answer.Body.Close() }()
 		switch code, pause := answer.StatusCode, pauseOf(answer.Header); {
 		case code == http.StatusBadRequest, code == http.StatusRequestEntityTooLarge, code == http.StatusUnprocessableEntity:
-			return fmt.Errorf("%w: %d %s. For Slack or Mattermost, check --format", errBadEvent, code, http.StatusText(code))
+			return fmt.Errorf("%w: %d %s. For Slack, Mattermost or ntfy, check --format", errBadEvent, code, http.StatusText(code))
 		case pause > 0 && (code == http.StatusBadGateway || code == http.StatusGatewayTimeout):
 			return fmt.Errorf("%w: a proxy has answered %d %s: %w", errMayHaveArrived, code, http.StatusText(code), pause)
 		case pause > 0 && code/100 != 2:

@@ -3,13 +3,16 @@ package notify
 import (
 	"context"
 	"errors"
+	"io"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/regent/regent/policy/audit/notice"
+	"github.com/regent/regent/policy/trouble"
 	"github.com/regent/regent/tests/kit/bubble"
 )
 
@@ -52,4 +55,20 @@ func TestNothingIsSentDuringRetryAfter(t *testing.T) {
 			t.Errorf("posts at %v", posts)
 		}
 	})
+}
+
+func TestNtfyGetsTheTextWithAPriorityAndTheLogin(t *testing.T) {
+	hook := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		user, password, _ := r.BasicAuth()
+		got := strings.Join([]string{r.Method, r.URL.Path, user, password, r.Header.Get("X-Priority"), r.Header.Get("Content-Type"), string(body)}, "|")
+		if want := "POST|/oncall|me|word|5|text/plain; charset=utf-8|web is down"; got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}))
+	defer hook.Close()
+	address := strings.Replace(hook.URL, "://", "://me:word@", 1) + "/oncall"
+	if err := Webhook(address, notice.Ntfy)(t.Context(), notice.Notice{Level: trouble.Critical, Text: "web is down"}); err != nil {
+		t.Error(err)
+	}
 }

@@ -34,7 +34,7 @@ func TestAllSendersKeepRetryAfter(t *testing.T) {
 	}))
 	t.Cleanup(hook.Close)
 	server := "--server=" + g.clients["node2@lxw"]
-	g.Fails(2, []string{"expected json, slack or mattermost"}, "notify", "--webhook", hook.URL, "--format", "irc", "--test")
+	g.Fails(2, []string{"expected json, slack, mattermost or ntfy"}, "notify", "--webhook", hook.URL, "--format", "irc", "--test")
 	for range 2 {
 		g.Begin("notify", server, "--webhook", hook.URL, "--format", "mattermost", "--events", "drain").Says("ready")
 	}
@@ -44,7 +44,7 @@ func TestAllSendersKeepRetryAfter(t *testing.T) {
 	if pause := second.at.Sub(first.at); pause < 3*time.Second {
 		t.Errorf("the second attempt came after %v", pause)
 	}
-	if !strings.HasPrefix(second.body, "{\"text\":\"```") || !strings.Contains(second.body, "‹!channel›") {
+	if !strings.HasPrefix(second.body, "{\"text\":\"INFO\\n```") || !strings.Contains(second.body, "‹!channel›") {
 		t.Errorf("the body is %s", second.body)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // Format is the form of a webhook's body.
@@ -18,9 +19,31 @@ const (
 	JSON       Format = "json"
 	Slack      Format = "slack"
 	Mattermost Format = "mattermost"
+	Ntfy       Format = "ntfy"
 )
 
-// Body returns the notice as JSON in this format.
+// Formats has all formats.
+var Formats = []Format{JSON, Slack, Mattermost, Ntfy}
+
+// ntfyPriority follows https://docs.ntfy.sh/publish/: 5 is the most urgent, 3 is an ordinary sound, and 2 is silent.
+var ntfyPriority = map[trouble.Severity]string{trouble.Critical: "5", trouble.Warning: "3", trouble.Info: "2", trouble.Resolved: "2"}
+
+// Headers returns the HTTP headers that go with the Body. They have no text of an app or a user.
+func (f Format) Headers(n Notice) map[string]string {
+	if f != Ntfy {
+		return map[string]string{"Content-Type": "application/json"}
+	}
+	return map[string]string{
+		"Content-Type": "text/plain; charset=utf-8", // so ntfy renders no Markdown
+		"X-Title":      "regent: " + n.keyword(),
+		"X-Priority":   ntfyPriority[n.Level],
+	}
+}
+
+// keyword returns the level as one word, on which a phone can ring.
+func (n Notice) keyword() string { return strings.ToUpper(string(n.Level)) }
+
+// Body returns the notice in this format.
 func (f Format) Body(n Notice) []byte {
 	var body []byte
 	switch f {
@@ -32,8 +55,14 @@ func (f Format) Body(n Notice) []byte {
 		text, _ := json.Marshal(forSlack(n.Text))
 		body = []byte(`{"text":` + string(text) + `,"mrkdwn":false,"unfurl_links":false,"unfurl_media":false,` +
 			`"blocks":[{"type":"section","text":{"type":"plain_text","emoji":false,"text":` + string(text) + `}}]}`)
-	case Mattermost: // Mattermost rewrites <!channel> and <URL|text> even in a block of code.
-		body, _ = json.Marshal(map[string]string{"text": "```\n" + n.InertText() + "\n```"})
+	case Mattermost:
+		// Mattermost looks for keywords only outside a block of code. It rewrites <!channel> and <URL|text> even inside.
+		body, _ = json.Marshal(map[string]string{"text": n.keyword() + "\n```\n" + n.InertText() + "\n```"})
+	case Ntfy: // ntfy turns a long body into an attachment, and also one that is not UTF-8.
+		const messageMax = 4000 // its limit is 4,096 bytes
+		text := strings.ToValidUTF8(n.InertText(), "?")
+		policy.ShortenTexts([]*string{&text}, messageMax)
+		body = []byte(text)
 	default:
 		n.Text = n.InertText()
 		body, _ = json.Marshal(n)

@@ -59,8 +59,13 @@ func WouldLeave(app policy.App, on, holder node.Name, dirs []string) string {
 
 // StayedBehind says what an app lacks after it has left some files that its keys don't name.
 func StayedBehind(holder node.Name, dirs []string) string {
-	return fmt.Sprintf("%s has stayed behind on %s, because the key data does not name that", strings.Join(dirs, ", "), holder)
+	return fmt.Sprintf("%s%s%s, because the key data does not name that", strings.Join(dirs, ", "), stayedBehind, holder)
 }
+
+const stayedBehind = " has stayed behind on "
+
+// SaysStayedBehind reports whether the text of an event has the phrase of StayedBehind. The history has no field for that.
+func SaysStayedBehind(text string) bool { return strings.Contains(text, stayedBehind) }
 
 // ToAcceptLoss is the advice for an app that waits for its data.
 func ToAcceptLoss(app policy.App, on node.Name) string {

@@ -39,7 +39,7 @@ func (p *pager) collect() {
 	p.pages = slices.Compact(p.pages)
 }
 
-// gets waits for the next messages, and fails if they are others.
+// gets waits for the next messages, and fails if they are others. Their order does not count.
 func (p *pager) gets(t *testing.T, want ...string) {
 	t.Helper()
 	wait.Within(3*wait.Patience, func() bool {
@@ -52,7 +52,7 @@ func (p *pager) gets(t *testing.T, want ...string) {
 		got = append(got, strings.Join(strings.Fields(line)[1:3], " "))
 	}
 	p.seen = len(p.pages)
-	if !slices.Equal(got, want) {
+	if !slices.Equal(slices.Sorted(slices.Values(got)), slices.Sorted(slices.Values(want))) {
 		t.Fatalf("the messages are %q, want %q", got, want)
 	}
 }
@@ -93,7 +93,7 @@ func TestNotifyCountsMessages(t *testing.T) {
 		p.hub.asRoot(t, "ip link set to-a nomaster")
 		p.a.signal(t, syscall.SIGKILL)
 	}, func() {
-		p.gets(t, "warning data_lost")
+		p.gets(t, "warning node_down", "warning data_lost")
 		p.hub.asRoot(t, "ip link set to-a master br0")
 	})
 	p.gets(t, "ok resolved")

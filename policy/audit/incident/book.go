@@ -36,7 +36,8 @@ type Book struct {
 	Seer node.Name `json:"seer,omitempty"`
 
 	Open   []Incident       `json:"open,omitempty"`
-	Ended  []Ending         `json:"ended,omitempty"` // within flapTime
+	Ended  []Ending         `json:"ended,omitempty"`  // within flapTime
+	Closed []Closing        `json:"closed,omitempty"` // the last closedMax; version 0.7.0 drops them
 	Facts  []Fact           `json:"facts,omitempty"`
 	Outbox []notice.Message `json:"outbox,omitempty"`
 }
@@ -75,7 +76,13 @@ type Ending struct {
 	At   policy.Time `json:"at"`
 }
 
-// Fact is an event that people must hear of, although it leaves no trouble behind. It waits for the message of its incident.
+// Closing remembers that the end of an incident was posted. A machine that was cut off may have used the same ID.
+type Closing struct {
+	ID string      `json:"id"`
+	At policy.Time `json:"at"`
+}
+
+// Fact is an event that people must hear of, although it leaves no trouble behind.
 type Fact struct {
 	Type  audit.EventType `json:"type"`
 	App   policy.App      `json:"app,omitempty"`
@@ -91,6 +98,7 @@ var FactTypes = []audit.EventType{audit.DataLost, audit.DoubleOwner}
 // These limits keep the Book within one message of NATS.
 const (
 	outboxMax = 50
+	closedMax = 100
 	factsMax  = 300
 	lineMax   = 400 // bytes
 )
@@ -108,6 +116,7 @@ func (b Book) Clone() Book {
 		b.Open[i].Joined = slices.Clone(b.Open[i].Joined)
 	}
 	b.Ended = slices.Clone(b.Ended)
+	b.Closed = slices.Clone(b.Closed)
 	b.Facts = slices.Clone(b.Facts)
 	b.Outbox = slices.Clone(b.Outbox)
 	return b
@@ -153,22 +162,61 @@ func (b *Book) takeID(now time.Time) string {
 	return id
 }
 
-// post queues a message. If the receiver has been down for so long that the outbox is full, the second oldest message says
-// that some are missing. The oldest one may be on its way, and one that still wakes stays too.
+// post queues a message.
 func (b *Book) post(m notice.Message) {
-	if len(b.Outbox) >= outboxMax {
-		gap := b.Outbox[2]
-		kept := slices.DeleteFunc(slices.Clone(b.Outbox[1:3]), func(old notice.Message) bool { return !b.stillWakes(old) })
-		b.Outbox = slices.Replace(b.Outbox, 1, 3, notice.Message{
-			ID: gap.ID + "-lost", Incident: gap.ID + "-lost", Time: gap.Time, Type: notice.EventsLost, Level: trouble.Warning,
-			Text: "the receiver has been down, and messages up to this time were dropped. Run: regent events",
-		})
-		if len(b.Outbox) < 2*outboxMax {
-			b.Outbox = append(b.Outbox, kept...)
-		}
-	}
+	b.makeRoom()
 	b.Outbox = append(b.Outbox, m)
 }
+
+// postEnd queues the last message of an incident.
+func (b *Book) postEnd(m notice.Message) {
+	b.post(m)
+	b.Closed = append(b.Closed, Closing{ID: m.Incident, At: policy.TimeOf(m.Time)})
+	b.Closed = b.Closed[max(len(b.Closed)-closedMax, 0):]
+}
+
+func (b *Book) isOpen(id string) bool {
+	return slices.ContainsFunc(b.Open, func(in Incident) bool { return in.ID == id })
+}
+
+// hasEndedSince reports whether an end of this incident was posted at this time, or later.
+func (b *Book) hasEndedSince(id string, since time.Time) bool {
+	return slices.ContainsFunc(b.Closed, func(c Closing) bool { return c.ID == id && c.At >= policy.TimeOf(since) })
+}
+
+// gapSuffix ends the ID of the message that stands for the dropped ones.
+const gapSuffix = "-lost"
+
+// makeRoom drops old messages if the receiver has been down for so long that the outbox is full. The oldest one may be on
+// its way, so the second one says that some are missing. Messages that matter may fill the outbox to twice its size.
+func (b *Book) makeRoom() {
+	// An end goes only together with its begin, or the receiver would keep that incident open.
+	mayGo := func(m notice.Message) bool { return !b.matters(m) && m.Level != trouble.Resolved }
+	for len(b.Outbox) >= outboxMax {
+		rest := slices.Clone(b.Outbox[1:])
+		if strings.HasSuffix(rest[0].ID, gapSuffix) {
+			rest = rest[1:]
+		}
+		i := slices.IndexFunc(rest, mayGo)
+		if i < 0 && len(b.Outbox) < 2*outboxMax {
+			return
+		}
+		dropped := rest[max(i, 0)]
+		isBegin := dropped.ID == messageID(dropped.Incident, 1)
+		rest = slices.DeleteFunc(rest, func(m notice.Message) bool {
+			isUnheardOf := isBegin && m.Incident == dropped.Incident && !b.matters(m)
+			return m.ID == dropped.ID || isUnheardOf
+		})
+		gap := notice.Message{
+			ID: dropped.ID + gapSuffix, Incident: dropped.ID + gapSuffix, Time: dropped.Time, Type: notice.EventsLost, Level: trouble.Warning,
+			Text: "the receiver has been down, and messages up to this time were dropped. Run: regent events",
+		}
+		b.Outbox = append([]notice.Message{b.Outbox[0], gap}, rest...)
+	}
+}
+
+// matters reports whether people need a message, however late it comes.
+func (b *Book) matters(m notice.Message) bool { return m.Type == audit.DataLost || b.stillWakes(m) }
 
 // Next returns the message to send, and its number. Nobody should get up for an incident that has ended meanwhile.
 func (b *Book) Next() (_ notice.Message, number uint64, ok bool) {

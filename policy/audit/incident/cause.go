@@ -86,8 +86,3 @@ func awaitedBy(d *status.Document, a *status.App) []policy.App {
 	}
 	return all
 }
-
-// concerns reports whether a fact belongs to the incident with these troubles.
-func (f Fact) concerns(d *status.Document, keys []Key) bool {
-	return slices.ContainsFunc(keys, func(k Key) bool { return k.isRoot() && k.Node == f.From || areTied(d, k.App, f.App) })
-}

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/trouble"
 )
 
@@ -24,7 +23,7 @@ const (
 
 // Decide brings the Book up to date with the last status, and puts the messages into its outbox.
 func (w *Watch) Decide(b *Book) {
-	w.ageFacts(b)
+	w.tellFacts(b)
 	for i := range b.Open {
 		w.forgetEnded(&b.Open[i])
 	}
@@ -43,18 +42,6 @@ func (w *Watch) Decide(b *Book) {
 	if len(open) == 0 {
 		b.Seer = ""
 	}
-	w.tellLoneFacts(b)
-}
-
-func (w *Watch) ageFacts(b *Book) {
-	known := map[Fact]time.Time{}
-	for _, f := range b.Facts {
-		known[f] = w.now
-		if first, ok := w.facts[f]; ok {
-			known[f] = first
-		}
-	}
-	w.facts = known
 }
 
 // forgetEnded lets go of the troubles that have ended while others keep the incident open. If one comes again, that is news.
@@ -181,9 +168,6 @@ func (w *Watch) follow(b *Book, in *Incident) {
 		explains := func(k Key) bool { return k.explains(s.Key) }
 		return slices.Contains(in.Joined, s.Key) && w.now.Sub(s.first) >= ownLife && s.isDue(w.now) && !slices.ContainsFunc(in.Named, explains)
 	}
-	isRipe := func(f Fact) bool {
-		return f.Type == audit.DataLost && f.concerns(w.doc, keys) && w.now.Sub(w.facts[f]) >= brief
-	}
 	switch {
 	case level.Exceeds(in.Level):
 	case in.Level.Exceeds(level):
@@ -199,7 +183,6 @@ func (w *Watch) follow(b *Book, in *Incident) {
 	case w.isRecovering(members):
 		return
 	case w.goneFor(in.Lead) >= w.waitForNewLead(in), slices.ContainsFunc(members, hasOwnLife):
-	case level != trouble.Critical && slices.ContainsFunc(b.Facts, isRipe): // otherwise they come with the next message
 	default:
 		return
 	}
@@ -231,11 +214,13 @@ func (w *Watch) tell(b *Book, in *Incident, members []*sighting) {
 	in.Lead = lead.Key
 	in.LeadText = short(lead.trouble.Text)
 	in.Told++
-	facts := b.takeFacts(func(f Fact) bool { return f.Type == audit.DataLost && f.concerns(w.doc, in.keys()) })
-	b.post(w.troubleMessage(in, lead, members, facts, ended))
+	b.post(w.troubleMessage(in, lead, members, ended))
 }
 
 func (w *Watch) isOver(in *Incident) bool {
+	if in.isAlarm() {
+		return w.now.Sub(in.Began.UTC()) >= alarmLife
+	}
 	wait := calm
 	if in.Flaps {
 		wait = flapCalm
@@ -248,8 +233,7 @@ func (w *Watch) isOver(in *Incident) bool {
 
 func (w *Watch) end(b *Book, in *Incident) {
 	in.Told++
-	facts := b.takeFacts(func(f Fact) bool { return f.Type == audit.DataLost && f.concerns(w.doc, in.keys()) })
-	b.post(w.endMessage(in, facts))
+	b.postEnd(w.endMessage(in))
 	b.Ended = slices.DeleteFunc(b.Ended, func(e Ending) bool { return w.now.Sub(e.At.UTC()) > flapTime })
 	b.Ended = append(b.Ended, Ending{Lead: in.Lead, At: policy.TimeOf(w.now)})
 }
@@ -262,27 +246,4 @@ func (b *Book) endings(lead Key, now time.Time) (count int) {
 		}
 	}
 	return count
-}
-
-// tellLoneFacts sends the facts that no message of an incident has taken. They make an incident without an end.
-func (w *Watch) tellLoneFacts(b *Book) {
-	isUrgent := func(f Fact) bool { return f.Type != audit.DataLost }
-	if facts := b.takeFacts(isUrgent); len(facts) > 0 {
-		b.post(w.factMessage(b.takeID(w.now), facts))
-	}
-	var keys []Key
-	for _, s := range w.present {
-		keys = append(keys, s.Key)
-	}
-	for i := range b.Open {
-		keys = append(keys, b.Open[i].keys()...)
-	}
-	isLone := func(f Fact) bool {
-		age := w.now.Sub(w.facts[f])
-		return age >= ownLife || age >= brief && !f.concerns(w.doc, keys)
-	}
-	if slices.ContainsFunc(b.Facts, isLone) {
-		all := b.takeFacts(func(Fact) bool { return true }) // the losses of one failover come seconds apart
-		b.post(w.factMessage(b.takeID(w.now), all))
-	}
 }

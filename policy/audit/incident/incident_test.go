@@ -213,10 +213,13 @@ func TestAPulledPlugIsOneIncident(t *testing.T) {
 	for _, apps := range []int{5, 30} {
 		n := newNight(t)
 		n.lasts(n.pullPlug(apps, time.Minute).Document, 20*time.Minute)
-		m := n.got("warning data_lost")[0]
-		says(t, m, "WARNING", "app0, app1", "served again", "may be lost", "n1@h is down. Start regent there")
-		if len(m.Text) > 1000 {
-			t.Errorf("the message has %d bytes", len(m.Text))
+		all := n.got("warning data_lost", "warning node_down")
+		says(t, all[0], "WARNING", "app0, app1", "may miss their last writes", "regent aside")
+		says(t, all[1], "WARNING", "app0, app1", "served again", "n1@h is down. Start regent there")
+		for _, m := range all {
+			if len(m.Text) > 1000 {
+				t.Errorf("the message has %d bytes", len(m.Text))
+			}
 		}
 		n.plugIn(apps)
 		says(t, n.got("ok resolved")[0], "n1@h is down", "All is well")
@@ -227,7 +230,7 @@ func TestTheBookOfALargeClusterFitsTheStore(t *testing.T) {
 	n := newNight(t)
 	n.isDown = true
 	n.lasts(n.pullPlug(300, 5*time.Second).each(fills(2)).Document, 30*time.Second)
-	if len(n.book.Outbox) != 1 {
+	if len(n.book.Outbox) != 2 {
 		t.Errorf("%d messages wait", len(n.book.Outbox))
 	}
 }
@@ -236,9 +239,9 @@ func TestASlowFailoverWakesOnce(t *testing.T) {
 	n := newNight(t)
 	n.lasts(n.pullPlug(5, 5*time.Minute).Document, 20*time.Minute)
 	n.plugIn(5)
-	all := n.got("critical data_lost", "warning node_down", "ok resolved")
-	says(t, all[0], "CRITICAL", "Clients can't use app0, app1, app2, app3, app4", "See: regent why app0")
-	says(t, all[1], "served again")
+	all := n.got("warning data_lost", "critical app_down", "warning node_down", "ok resolved")
+	says(t, all[1], "CRITICAL", "Clients can't use app0, app1, app2, app3, app4", "See: regent why app0")
+	says(t, all[2], "served again")
 }
 
 func TestLostDataIsSentAlthoughTheMachineIsBackAtOnce(t *testing.T) {
@@ -254,7 +257,17 @@ func TestTwoOwnersAreSentAtOnce(t *testing.T) {
 		n.book.Note(audit.Event{Type: audit.DoubleOwner, App: "web", Node: by})
 	}
 	n.lasts(troubled.Well(), time.Second)
-	says(t, n.got("critical double_owner")[0], "regent verify")
+	alarm := n.got("critical double_owner")[0]
+	says(t, alarm, "regent verify")
+
+	n.lasts(troubled.Well(), 10*time.Minute)
+	n.book.Note(audit.Event{Type: audit.DoubleOwner, App: "web"})
+	n.lasts(troubled.Well(), 10*time.Minute)
+	n.got("critical double_owner")
+	n.lasts(troubled.Well(), 10*time.Minute)
+	if end := n.got("ok resolved")[0]; end.Incident != alarm.Incident {
+		t.Errorf("after %+v came %+v", alarm, end)
+	}
 }
 
 // patch drains a node, and reboots it.
@@ -313,7 +326,7 @@ func TestAnOpenIncidentHidesNoOtherTrouble(t *testing.T) {
 	n := newNight(t)
 	e := n.pullPlug(2, time.Second)
 	n.lasts(e.Document, time.Minute)
-	n.got("warning data_lost")
+	n.got("warning node_down", "warning data_lost")
 
 	failsJob(&e.Apps[0]) // it looks like a consequence
 	n.lasts(e.Document, 10*time.Minute)
@@ -380,7 +393,7 @@ func TestNobodyGetsUpForWhatIsOver(t *testing.T) {
 	n.isDown = false
 	n.lasts(newEstate(1).apps(status.AppFailed, "").Document, time.Minute)
 	critical := slices.DeleteFunc(slices.Clone(n.received), func(m notice.Notice) bool { return m.Level != trouble.Critical })
-	if len(n.received) != outboxMax || n.received[1].Type != notice.EventsLost || len(critical) != 1 || critical[0] != n.received[outboxMax-1] {
+	if len(n.received) > outboxMax || n.received[1].Type != notice.EventsLost || len(critical) != 1 || critical[0] != n.received[len(n.received)-1] {
 		t.Errorf("of %d messages, these are critical: %+v", len(n.received), critical)
 	}
 }

@@ -20,9 +20,10 @@ const forElection = 15 * time.Second
 // All of them use the ID of the next incident. If the quorum is lost for all, a receiver can tell that their messages are
 // the same. If only this machine is cut off, the others give that ID to the loss of its node, and send its end.
 type Outage struct {
-	Since time.Time        `json:"since"`
-	ID    string           `json:"id"`
-	Told  trouble.Severity `json:"told"`
+	Since  time.Time        `json:"since"`
+	ID     string           `json:"id"`
+	Told   trouble.Severity `json:"told"`
+	ToldAt time.Time        `json:"told_at,omitzero"` // of the last message
 
 	patience time.Duration
 }
@@ -64,7 +65,10 @@ func (o *Outage) Message(d *status.Document, now time.Time) (_ notice.Message, o
 }
 
 // Sent notes that the receiver has taken a message of this Outage.
-func (o *Outage) Sent(m notice.Message) { o.Told = m.Level }
+func (o *Outage) Sent(m notice.Message) {
+	o.Told = m.Level
+	o.ToldAt = m.Time
+}
 
 // End posts that the quorum is back, if that is news.
 func (o *Outage) End(b *Book, host string, now time.Time) {
@@ -77,15 +81,18 @@ func (o *Outage) End(b *Book, host string, now time.Time) {
 		return
 	case isOwn:
 		b.Opened = policy.TimeOf(now)
-	case b.nextID() != o.ID: // whoever has taken the ID sends its end
-		return
-	default:
+	case b.nextID() == o.ID:
 		b.takeID(now)
+	case o.Told == "", b.isOpen(o.ID), b.hasEndedSince(o.ID, o.ToldAt): // whoever has taken the ID sends its end
+		return
 	}
 	m := notice.Message{ID: o.ID + "-back", Incident: o.ID, Time: now.UTC(), Type: notice.QuorumBack, Level: trouble.Resolved}
+	if b.hasEndedSince(o.ID, o.Since) { // this machine has spoken after that end, and a receiver drops an ID that it knows
+		m.ID += fmt.Sprintf("-%x", now.UnixMilli())
+	}
 	m.Text = fmt.Sprintf("The quorum is back after %v, so the apps can run. To see whether they do, run: regent status --check", lasted.Round(time.Second))
 	if o.Told == "" {
 		m.Text = fmt.Sprintf("Clients may have reached no app for %v. Machine %s had no quorum, and could not send that. See: regent events", lasted.Round(time.Second), host)
 	}
-	b.post(m)
+	b.postEnd(m)
 }

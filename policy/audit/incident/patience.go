@@ -8,6 +8,7 @@ import (
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/policy/trouble"
+	"github.com/regent/regent/policy/trouble/fault"
 )
 
 // How long may a trouble last before somebody is told? As long as it takes when all goes well.
@@ -80,7 +81,13 @@ func patienceFor(d *status.Document, t trouble.Trouble, c care) time.Duration {
 
 func isOutage(k trouble.Kind) bool { return k == trouble.AppDown || k == trouble.AppChanging }
 
-func isUnderWay(a *status.App) bool { return a.IsChanging() || a.State == status.AppWaiting }
+// isUnderWay reports whether regent is about to bring an app back. It can't bring back the machine that has the data.
+func isUnderWay(a *status.App) bool {
+	if a.State == status.AppWaiting {
+		return a.Cause != status.CauseAwaitsData && a.Fault != fault.NoData
+	}
+	return a.IsChanging()
+}
 
 func patienceForChange(d *status.Document, a *status.App, c care) time.Duration {
 	isLost := func(n node.Name) bool {

@@ -1,6 +1,7 @@
 package incident
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/audit/notice"
+	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/policy/trouble"
 )
@@ -21,20 +23,12 @@ const (
 	linesMax = 4 // of facts, and of further troubles
 )
 
-func (w *Watch) troubleMessage(in *Incident, lead *sighting, members []*sighting, facts []Fact, ended string) notice.Message {
+func (w *Watch) troubleMessage(in *Incident, lead *sighting, members []*sighting, ended string) notice.Message {
 	t := lead.trouble
 	m := w.message(in, audit.EventType(lead.Kind), in.Level)
 	m.App = t.App
 	m.Node = t.Node
 	effect := w.effect(lead, members)
-	if len(facts) > 0 {
-		effect += ", and the last writes may be lost"
-		m.Type = audit.DataLost
-		m.App = facts[0].App
-		m.Node = facts[0].Node
-		m.From = facts[0].From
-		m.Epoch = facts[0].Epoch
-	}
 	lines := []string{fmt.Sprintf("%s. %s. %s", effect, short(t.Text), short(t.Advice))}
 	if ended != "" {
 		lines = append(lines, "This has ended: "+ended)
@@ -42,15 +36,16 @@ func (w *Watch) troubleMessage(in *Incident, lead *sighting, members []*sighting
 	if a := w.doc.FindApp(t.App); a != nil && a.State == status.AppBackoff && a.LastExit != nil {
 		lines = append(lines, fmt.Sprintf("Its last run on %s: %s", a.LastExit.Node, short(status.OneLine(a.LastExit.Reason))))
 	}
-	lines = append(lines, factLines(facts)...)
 	lines = append(lines, furtherLines(lead, members)...)
 	m.Text = strings.Join(lines, "\n")
 	return m
 }
 
 func (w *Watch) message(in *Incident, kind audit.EventType, level trouble.Severity) notice.Message {
-	return notice.Message{ID: fmt.Sprintf("%s-%d", in.ID, in.Told), Incident: in.ID, Time: w.now.UTC(), Type: kind, Level: level}
+	return notice.Message{ID: messageID(in.ID, in.Told), Incident: in.ID, Time: w.now.UTC(), Type: kind, Level: level}
 }
+
+func messageID(incident string, number int) string { return fmt.Sprintf("%s-%d", incident, number) }
 
 // effect says what clients notice.
 func (w *Watch) effect(lead *sighting, members []*sighting) string {
@@ -124,10 +119,14 @@ func firstLines(lines []string, command string) []string {
 	return append(lines[:linesMax:linesMax], fmt.Sprintf("For %d more, run: %s", len(lines)-linesMax, command))
 }
 
-func (w *Watch) endMessage(in *Incident, facts []Fact) notice.Message {
+func (w *Watch) endMessage(in *Incident) notice.Message {
 	m := w.message(in, notice.Resolved, trouble.Resolved)
 	m.App = in.Lead.App
 	m.Node = in.Lead.Node
+	if in.isAlarm() {
+		m.Text = fmt.Sprintf("No node has seen two owners for %d minutes. To learn what has happened, run: regent verify", alarmLife/time.Minute)
+		return m
+	}
 	gone := w.goneFor(in.Lead)
 	for _, k := range in.keys() {
 		gone = min(gone, w.goneFor(k))
@@ -142,17 +141,14 @@ func (w *Watch) endMessage(in *Incident, facts []Fact) notice.Message {
 	case w.App != "":
 		rest = fmt.Sprintf("All is well with %s, so there is nothing to do", w.App)
 	}
-	first := fmt.Sprintf("This has ended after %v: %s. %s", lasted, in.LeadText, rest)
-	m.Text = strings.Join(append([]string{first}, factLines(facts)...), "\n")
+	m.Text = fmt.Sprintf("This has ended after %v: %s. %s", lasted, in.LeadText, rest)
 	return m
 }
 
-func (w *Watch) factMessage(id string, facts []Fact) notice.Message {
+// factMessage takes facts of one type.
+func (w *Watch) factMessage(in *Incident, facts []Fact) notice.Message {
 	f := facts[0]
-	if i := slices.IndexFunc(facts, func(f Fact) bool { return f.Type == audit.DoubleOwner }); i >= 0 {
-		f = facts[i]
-	}
-	m := w.message(&Incident{ID: id, Told: 1}, f.Type, notice.LevelOf(f.Type))
+	m := w.message(in, f.Type, notice.LevelOf(f.Type))
 	m.App = f.App
 	m.Node = f.Node
 	m.From = f.From
@@ -166,8 +162,39 @@ func (w *Watch) factMessage(id string, facts []Fact) notice.Message {
 		for _, f := range facts {
 			apps = append(apps, f.App)
 		}
-		first = fmt.Sprintf("Clients of %s may miss their last writes. To find those files, run: regent aside", names(slices.Compact(status.Sorted(apps))))
+		first = fmt.Sprintf("Clients of %s may miss their last writes. %s", names(slices.Compact(status.Sorted(apps))), w.whereToLook(facts))
 	}
 	m.Text = strings.Join(append([]string{first}, factLines(facts)...), "\n")
 	return m
+}
+
+// whereToLook is the advice for lost data.
+func (w *Watch) whereToLook(losses []Fact) string {
+	var holders []node.Name
+	for _, f := range losses {
+		if !w.isSetAside(f) {
+			holders = append(holders, cmp.Or(f.From, "the old owner"))
+		}
+	}
+	var advice []string
+	if len(holders) > 0 {
+		advice = append(advice, "Look for the files on "+status.JoinFirst(slices.Compact(status.Sorted(holders)), namesMax, ", "))
+	}
+	if len(holders) < len(losses) {
+		advice = append(advice, "A machine that has later files than the app sets them aside when it is up. To find them, run: regent aside")
+	}
+	return strings.Join(advice, ". ")
+}
+
+// isSetAside reports whether "regent aside" will list the lost writes. Only regent's own copies set files aside.
+func (w *Watch) isSetAside(loss Fact) bool {
+	a := w.doc.FindApp(loss.App)
+	if a == nil || trouble.SaysStayedBehind(loss.Text) {
+		return false
+	}
+	isCopied := func(c status.Candidate) bool { return c.Copy.Every > 0 }
+	return slices.ContainsFunc(a.Group(), func(name policy.App) bool {
+		member := w.doc.FindApp(name)
+		return member != nil && slices.ContainsFunc(member.Candidates, isCopied)
+	})
 }

@@ -54,7 +54,7 @@ func fullBeat() machine.Heartbeat {
 			{App: "slow", Unready: true, Reach: policy.Reach{Answered: 2, Quiet: 1, Lost: 1, Down: 1, RouterAnswers: 1, RouterSilent: 1}, Condition: policy.Condition{StatusText: "loading", Healthy: true, Check: "not ready"}},
 		},
 		Capability: machine.Numbered,
-		Monitoring: status.Monitoring{Notifier: status.Present, HTTP: status.Missing},
+		Monitoring: status.Monitoring{Notifier: status.Present, HTTP: status.Missing, Refusal: status.Refusal{Host: "lxw", Error: "exit status 1"}},
 		Identity:   "2026-01-02T15:04:05.123456789Z/4be1", Memory: true, Vouches: true, Disk: "3f9a0c71b2de", CopyOf: "77c1e09ab3f4", Overdue: true, Answers: true, BadDisk: true, WardenFails: true, Held: []machine.HeldMove{{Pause: 7, App: "web", Text: "the return of web"}},
 		Config:      &policy.Files{State: policy.FilesChanged, OtherSpec: true, Cookie: "0123456789abcdef", Hashes: map[string]string{"apps.runs": "fedcba9876543210"}},
 		Waiting:     []string{"node3@lxw to come", "a quorum"},

@@ -6,6 +6,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 )
 
@@ -16,6 +17,10 @@ const NotifierEvery = 3 * time.Second
 type Notifier struct {
 	Host  string      `json:"host"`
 	Nodes []node.Name `json:"nodes,omitempty"` // the nodes that it has found on its machine
+
+	// Version 0.7.0 has neither of these.
+	Process policy.Nonce `json:"process,omitempty"`
+	Refusal string       `json:"refusal,omitempty"` // the error, while its receiver takes no messages
 }
 
 func (c Cluster) notifiers() string { return c.subject("notifier") }

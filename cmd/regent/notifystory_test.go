@@ -14,6 +14,7 @@ import (
 	"github.com/regent/regent/manager/notify"
 	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/audit/notice"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/tests/kit/virtual"
@@ -24,13 +25,15 @@ type phone struct {
 	*story
 	mu       sync.Mutex
 	isOff    bool
+	deafTo   string            // a machine that can't reach the phone
+	events   []audit.EventType // if set, the notifiers send single events
 	received []notice.Notice
 }
 
 func (p *phone) take(_ context.Context, n notice.Notice) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.isOff {
+	if p.isOff || n.Sender == p.deafTo {
 		return context.DeadlineExceeded
 	}
 	p.received = append(p.received, n)
@@ -52,6 +55,8 @@ func (p *phone) notifier(beside node.Name) (link *virtual.Link, stop func()) {
 		Connect:  func(context.Context) (remote.Client, error) { return client, nil },
 		Receiver: p.take, Logger: slog.New(slog.NewTextHandler(p.t.Output(), nil)),
 	}
+	o.Filter.Types = p.events
+	o.Events = len(p.events) > 0
 	ctx, cancel := context.WithCancel(p.t.Context())
 	var running sync.WaitGroup
 	running.Go(func() {
@@ -157,5 +162,50 @@ func TestANotifierWithoutAQuorumSpeaksForItself(t *testing.T) {
 		first.Mend()
 		second.Mend()
 		p.after(time.Minute, "ok quorum_back")
+	})
+}
+
+func TestAReceiverThatTakesNothingFailsTheCheck(t *testing.T) {
+	tell(t, webOnThree, func(s *story) {
+		p := &phone{story: s, deafTo: "n1", isOff: true}
+		for _, n := range []node.Name{"n1@h", "n2@h", "n3@h"} {
+			p.notifier(n)
+		}
+		time.Sleep(5 * time.Second)
+		s.Nodes["n3@h"].Link.Cut()
+		time.Sleep(45 * time.Second)
+		s.Nodes["n3@h"].Link.Mend()
+		time.Sleep(2 * time.Minute)
+		s.does("status --check", 1, "the receiver of regent notify on machine n1 takes no messages: context deadline exceeded")
+
+		// n1 still can't reach the receiver, but the others deliver all. They add no message about the receiver.
+		p.turnOff(false)
+		p.after(30*time.Second, "warning node_down", "ok resolved")
+		s.does("status --check", 0, "all is well")
+		p.after(90 * time.Second)
+	})
+}
+
+func TestOnlyALastingFailureOfAReceiverOfEventsFailsTheCheck(t *testing.T) {
+	tell(t, webOnThree, func(s *story) {
+		p := &phone{story: s, events: []audit.EventType{audit.Takeover}, isOff: true}
+		_, stop := p.notifier("laptop@h") // it has no node beside it
+		time.Sleep(5 * time.Second)
+		s.does("takeover web --to n2@h", 0)
+		time.Sleep(45 * time.Second)
+		s.does("status --check", 0, "all is well")
+		time.Sleep(40 * time.Second)
+		s.does("status --check", 1, "on machine laptop takes no messages")
+		p.turnOff(false)
+		p.after(20*time.Second, "info takeover")
+		s.does("status --check", 0, "all is well")
+
+		p.turnOff(true)
+		s.does("takeover web --to n3@h", 0)
+		time.Sleep(85 * time.Second)
+		s.does("status --check", 1, "takes no messages")
+		stop()
+		time.Sleep(45 * time.Second)
+		s.does("status --check", 0, "all is well")
 	})
 }

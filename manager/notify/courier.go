@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"sync"
 	"time"
 
 	"github.com/regent/regent/policy/audit/notice"
@@ -19,6 +20,9 @@ type courier struct {
 	quietUntil   time.Time // the receiver wants nothing before this time
 	pause        time.Duration
 	refusedSince map[string]time.Time // by the ID of the message
+
+	mu       sync.Mutex      // the greetings read attempts while a receiver hangs
+	attempts notice.Attempts // only for stored messages, of which all processes learn that they have arrived
 }
 
 func newCourier(o Options) *courier {
@@ -28,6 +32,27 @@ func newCourier(o Options) *courier {
 func (c *courier) isReady() bool {
 	now := time.Now()
 	return !now.Before(c.retryAt) && !now.Before(c.quietUntil)
+}
+
+// noteFailure counts an attempt to send a stored message.
+func (c *courier) noteFailure(err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.attempts.Failed(err.Error(), time.Until(c.quietUntil), time.Now())
+}
+
+// noteProgress is called when any process has delivered a message.
+func (c *courier) noteProgress() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.attempts = notice.Attempts{}
+}
+
+// refusal returns the error of a receiver that takes no messages, or "".
+func (c *courier) refusal() string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.attempts.Refusal()
 }
 
 // keepPause obeys a pause that the receiver has asked of another process. The cursor must be new.

@@ -131,6 +131,7 @@ func (s *eventSender) learn(c notice.Cursor, rev policy.Revision) {
 	}
 	if c.Done != s.cursor.Done || s.seenAt.IsZero() {
 		s.read = c.Done
+		s.noteProgress()
 	}
 	if rev != s.rev || s.seenAt.IsZero() {
 		s.seenAt = time.Now()
@@ -170,8 +171,10 @@ func (s *eventSender) sendStored(ctx context.Context, e audit.Event, stored noti
 		s.tried = max(s.tried, e.Seq)
 	}
 	if err == nil {
+		s.noteProgress()
 		return true, nil
 	}
+	s.noteFailure(err)
 	_, err = s.write(context.WithoutCancel(ctx), s.release(claim, duplicate, err))
 	return false, err
 }

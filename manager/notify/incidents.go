@@ -111,6 +111,9 @@ func (s *incidentSender) learn(b incident.Book, rev policy.Revision) {
 	if s.book == nil || b.Cursor != s.book.Cursor {
 		s.keepPause(b.Cursor)
 	}
+	if s.book != nil && b.Messages != s.book.Messages {
+		s.noteProgress()
+	}
 	if rev != s.rev || s.book == nil {
 		s.seenAt = time.Now()
 	}
@@ -219,6 +222,8 @@ func (s *incidentSender) sendOutbox(ctx context.Context) error {
 		failure := s.send(ctx, m, duplicate)
 		if failure == nil {
 			s.sent = number
+		} else {
+			s.noteFailure(failure)
 		}
 		err := s.change(context.WithoutCancel(ctx), func(b *incident.Book) {
 			if failure == nil {

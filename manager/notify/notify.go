@@ -48,16 +48,17 @@ type sender interface {
 
 // Run sends until ctx ends. It returns earlier only with an error that waiting can't fix.
 func Run(ctx context.Context, o Options) error {
-	var s sender = newIncidentSender(newCourier(o))
+	c := newCourier(o)
+	var s sender = newIncidentSender(c)
 	if o.Events {
-		s = &eventSender{courier: newCourier(o)}
+		s = &eventSender{courier: c}
 	}
 	client, err := connect(ctx, o, s)
 	if err != nil || ctx.Err() != nil {
 		return err
 	}
 	s.connected(client)
-	stop := async.Start(ctx, func(ctx context.Context) { greetNodes(ctx, client, o.Host) })
+	stop := async.Start(ctx, func(ctx context.Context) { c.greetNodes(ctx, client) })
 	defer stop()
 	bell := client.NewBell()
 	defer bell.Stop()
@@ -89,10 +90,11 @@ func connect(ctx context.Context, o Options, s sender) (remote.Client, error) {
 	return remote.Client{}, nil
 }
 
-// greetNodes lets the nodes of this machine know that it has a notifier, so that the check can name a machine without one.
-func greetNodes(ctx context.Context, c remote.Client, host string) {
+// greetNodes lets the check name a machine without a notifier, and a receiver that takes no messages.
+func (c *courier) greetNodes(ctx context.Context, client remote.Client) {
 	for ctx.Err() == nil {
-		_ = bus.PublishNotifier(c.Service.Conn, c.Service.Cluster, bus.Notifier{Host: host, Nodes: c.Local}) // the next one follows soon
+		greeting := bus.Notifier{Host: c.Host, Nodes: client.Local, Process: c.Self, Refusal: c.refusal()}
+		_ = bus.PublishNotifier(client.Service.Conn, client.Service.Cluster, greeting) // the next one follows soon
 		bus.Sleep(ctx, bus.NotifierEvery)
 	}
 }

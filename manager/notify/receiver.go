@@ -4,13 +4,14 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptrace"
-	"net/url"
 	"os"
 	"os/exec"
 	"slices"
@@ -61,14 +62,11 @@ func Webhook(address string, format notice.Format) Receiver {
 			}
 			answer, err = client.Do(request)
 		}
-		if e, ok := errors.AsType[*url.Error](err); ok {
-			err = e.Err
-		}
 		switch {
 		case err != nil && written.Load():
-			return fmt.Errorf("%w: %w", errMayHaveArrived, err)
+			return fmt.Errorf("%w: %w", errMayHaveArrived, withoutSecret(err))
 		case err != nil:
-			return err
+			return withoutSecret(err)
 		}
 		defer func() { _ = answer.Body.Close() }()
 		switch code, pause := answer.StatusCode, pauseOf(answer.Header); {
@@ -87,6 +85,23 @@ func Webhook(address string, format notice.Format) Receiver {
 	}
 }
 
+// withoutSecret returns the part of an error that names at most the host. The errors of net/http quote the URL, or an
+// answer that may repeat it, and the status shows them to each viewer.
+func withoutSecret(err error) error {
+	if e, ok := errors.AsType[*net.OpError](err); ok {
+		return e
+	}
+	if e, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+		return e
+	}
+	for _, harmless := range []error{context.DeadlineExceeded, context.Canceled, io.EOF, io.ErrUnexpectedEOF, http.ErrSchemeMismatch} {
+		if errors.Is(err, harmless) {
+			return harmless
+		}
+	}
+	return errors.New("the webhook has given no valid answer")
+}
+
 // Command runs a command for each notice, with the JSON on its standard input. Exit code 0 means that the notice has arrived.
 func Command(args []string, output io.Writer) Receiver {
 	return func(ctx context.Context, n notice.Notice) error {
@@ -101,8 +116,8 @@ func Command(args []string, output io.Writer) Receiver {
 			return nil
 		case ctx.Err() != nil:
 			return fmt.Errorf("%w: the command was killed: %w", errMayHaveArrived, ctx.Err())
-		default:
-			return err
+		default: // it names the program, but not the arguments, which may have a secret
+			return fmt.Errorf("the command has failed: %w", err)
 		}
 	}
 }

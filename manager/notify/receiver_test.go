@@ -72,3 +72,31 @@ func TestNtfyGetsTheTextWithAPriorityAndTheLogin(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestNoErrorHasTheSecretOfTheURL(t *testing.T) {
+	for want, answer := range map[string]func(r *http.Request) string{
+		"403 Forbidden":   func(r *http.Request) string { return "HTTP/1.1 403 " + r.RequestURI + "\r\n\r\n" + r.RequestURI },
+		"no valid answer": func(r *http.Request) string { return "POST " + r.RequestURI + " HTTP/1.1\r\n\r\n" },
+		"valid answer": func(r *http.Request) string {
+			return "HTTP/1.1 301 Moved\r\nLocation: /%zz" + r.RequestURI + "\r\n\r\n"
+		},
+		"EOF": func(*http.Request) string { return "" },
+	} {
+		hook := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			_, _ = io.Copy(io.Discard, r.Body) // or the close would reset the connection
+			conn, _, err := http.NewResponseController(w).Hijack()
+			if err != nil {
+				t.Error(err)
+				return
+			}
+			_, _ = io.WriteString(conn, answer(r)) // the client reports what is missing
+			_ = conn.Close()
+		}))
+		address := strings.Replace(hook.URL, "://", "://secret:secret@", 1) + "/secret?secret"
+		err := Webhook(address, notice.JSON)(t.Context(), notice.Notice{})
+		if err == nil || strings.Contains(err.Error(), "secret") || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %s", err, want)
+		}
+		hook.Close()
+	}
+}

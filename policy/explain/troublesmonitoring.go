@@ -11,6 +11,8 @@ import (
 // Could alerts vanish in silence? A machine that joins gets the cluster's file, but not node.env or notify.env.
 
 func (f *finder) monitoring() {
+	f.refusingReceiver()
+
 	const toNotify = "Copy /etc/regent/notify.env there, and run there: systemctl enable regent-notify && systemctl restart regent-notify"
 	with, without, isUsual := f.watchedBy(func(m status.Monitoring) status.Presence { return m.Notifier })
 	text := fmt.Sprintf("regent notify runs beside %s, but not beside %s", status.Join(with, ", "), status.Join(without, ", "))
@@ -27,6 +29,22 @@ func (f *finder) monitoring() {
 			Text:   fmt.Sprintf("the page and the metrics are served by %s, but not by %s", status.Join(with, ", "), status.Join(without, ", ")),
 			Advice: "Add --http to REGENT_FLAGS in /etc/regent/node.env there, as on the other machines, and restart that node",
 		})
+	}
+}
+
+// refusingReceiver adds one trouble for the whole cluster, because all nodes hear the same notifiers.
+func (f *finder) refusingReceiver() {
+	for _, n := range f.Nodes {
+		refusal := n.Monitoring.Refusal
+		if refusal.Error == "" || n.State != status.NodeUp { // the report of a node that is down may be old
+			continue
+		}
+		f.add(trouble.Trouble{
+			Kind:   trouble.ReceiverFails,
+			Text:   fmt.Sprintf("the receiver of regent notify on machine %s takes no messages: %s", refusal.Host, refusal.Error),
+			Advice: "Repair the receiver. Or correct /etc/regent/notify.env on each machine, and run there: systemctl restart regent-notify",
+		})
+		return
 	}
 }
 

@@ -51,6 +51,14 @@ type Node struct {
 type Monitoring struct {
 	Notifier Presence `json:"notifier"` // a process of "regent notify" runs on the node's machine
 	HTTP     Presence `json:"http"`     // the node serves the page and the metrics
+
+	Refusal Refusal `json:"refusal,omitzero"` // of a notifier on any machine, because that machine may have no node
+}
+
+// Refusal says that the receiver of a process of "regent notify" takes no messages.
+type Refusal struct {
+	Host  string `json:"host"`  // where the process runs
+	Error string `json:"error"` // of the last attempt; it has no secret of a URL
 }
 
 // Presence is empty for a node that has only just booted.

@@ -27,6 +27,7 @@ const (
 	NoNotifier    Kind = "no_notifier"
 	FewNotifiers  Kind = "few_notifiers"
 	NoHTTP        Kind = "no_http"
+	ReceiverFails Kind = "receiver_fails"
 )
 
 // The replicas of the records, and people's logins.
@@ -176,6 +177,7 @@ var Table = []Row{
 	{Kind: NoNotifier, Level: Degraded, Topic: "monitoring", Meaning: "`regent notify` runs beside half of the voters or more, but not beside this one"},
 	{Kind: FewNotifiers, Level: Notice, Topic: "monitoring", Meaning: "`regent notify` runs, but beside less than half of the voters"},
 	{Kind: NoHTTP, Level: Degraded, Topic: "monitoring", Meaning: "half of the voters or more have the flag `--http`, but this one lacks it"},
+	{Kind: ReceiverFails, Level: Degraded, Fails: true, Topic: "monitoring", Meaning: "the receiver of `regent notify` has taken no message for a minute, although one waits"},
 
 	{Kind: ReplicaDown, Level: Degraded, Topic: "replicas", Meaning: "a replica of the records has been silent for 20 s"},
 	{Kind: ReplicaBehind, Level: Degraded, Topic: "replicas", Meaning: "a replica of the records has lagged for 20 s"},

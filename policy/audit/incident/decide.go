@@ -23,6 +23,7 @@ const (
 
 // Decide brings the Book up to date with the last status, and puts the messages into its outbox.
 func (w *Watch) Decide(b *Book) {
+	w.excuseOwnReceiver(b)
 	w.tellFacts(b)
 	for i := range b.Open {
 		w.forgetEnded(&b.Open[i])
@@ -41,6 +42,15 @@ func (w *Watch) Decide(b *Book) {
 	b.Open = open
 	if len(open) == 0 {
 		b.Seer = ""
+	}
+}
+
+// excuseOwnReceiver keeps a receiver from hearing of its own failure, when that is over. While messages wait, the receiver
+// that fails may be this one. The failure of another receiver is news like any other.
+func (w *Watch) excuseOwnReceiver(b *Book) {
+	if s := w.sightings[Key{Kind: trouble.ReceiverFails}]; s != nil && len(b.Outbox) > 0 {
+		s.first = w.now
+		s.since = w.now
 	}
 }
 

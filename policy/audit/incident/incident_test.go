@@ -525,3 +525,20 @@ func TestAReceiverForOneMemberGetsTheLossOfItsGroup(t *testing.T) {
 		}
 	}
 }
+
+func TestAReceiverHearsOfAnotherOneThatFailsButNotOfItself(t *testing.T) {
+	refused := newEstate(1)
+	refused.Nodes[1].Monitoring.Refusal = status.Refusal{Host: "h", Error: "exit status 1"}
+	n := newNight(t)
+	n.isDown = true
+	n.lasts(newEstate(1).each(fills(1)).Document, 2*time.Minute)
+	n.lasts(refused.Document, time.Hour)
+	n.isDown = false
+	n.lasts(refused.Document, 15*time.Second) // the nodes learn a little later that the receiver is back
+	n.lasts(newEstate(1).Document, 5*time.Minute)
+	n.got("warning standby_full", "ok resolved")
+
+	n.lasts(refused.Document, time.Hour)
+	n.lasts(newEstate(1).Document, time.Minute)
+	n.got("warning receiver_fails", "ok resolved")
+}

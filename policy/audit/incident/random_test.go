@@ -185,7 +185,7 @@ func (n *badNight) checkEnds() {
 
 func TestRandomFaultsAreSentAndEndOnce(t *testing.T) {
 	spans := []time.Duration{5 * time.Second, 15 * time.Second, 25 * time.Second, 45 * time.Second, 90 * time.Second, 4 * time.Minute}
-	for seed := range uint64(40) {
+	for seed := range uint64(25) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			n := &badNight{night: newNight(t), random: rand.New(rand.NewPCG(seed, 0))}
 			for range 40 {

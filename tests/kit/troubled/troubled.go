@@ -127,6 +127,9 @@ var examples = map[trouble.Kind]func(cluster){
 	trouble.NoNotifier:   monitored(status.Monitoring{Notifier: status.Present}, 2),
 	trouble.FewNotifiers: monitored(status.Monitoring{Notifier: status.Present}, 1),
 	trouble.NoHTTP:       monitored(status.Monitoring{HTTP: status.Present}, 2),
+	trouble.ReceiverFails: func(c cluster) {
+		c.n2.Monitoring.Refusal = status.Refusal{Host: "h", Error: "the webhook has answered 403 Forbidden"}
+	},
 
 	trouble.AppDown:         func(c cluster) { c.stop(status.AppFailed, status.CauseFailed) },
 	trouble.AppChanging:     func(c cluster) { c.stop(status.AppFailingOver, status.CauseProof) },

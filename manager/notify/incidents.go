@@ -258,8 +258,15 @@ func (s *incidentSender) reportOutage(ctx context.Context, doc *status.Document,
 		s.outage = incident.NewOutage(time.Now(), s.book, s.watch.IsDrained(s.client.Local))
 		s.Logger.Warn("the cluster does not answer", "err", cause)
 	}
-	if m, ok := s.outage.Message(doc, time.Now()); ok && s.isReady() && s.send(ctx, m, true) == nil {
+	m, ok := s.outage.Message(doc, time.Now())
+	if !ok || !s.isReady() {
+		return
+	}
+	switch err := s.send(ctx, m, true); {
+	case err == nil:
 		s.outage.Sent(m)
 		s.saveOutage()
+	case errors.Is(err, errMayHaveArrived):
+		s.outage.MayHaveSent(m)
 	}
 }

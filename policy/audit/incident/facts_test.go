@@ -121,3 +121,19 @@ func TestAFullOutboxKeepsLossesAndTheEndOfAPage(t *testing.T) {
 	n.received = slices.DeleteFunc(n.received, func(m notice.Notice) bool { return m.Type != audit.DataLost && m.Incident != page.Incident })
 	n.got("warning data_lost", "warning data_lost", "ok resolved")
 }
+
+func TestAPageWithoutAnAnswerGetsAnEnd(t *testing.T) {
+	n := newNight(t)
+	cut := NewOutage(n.now, &n.book, false)
+	n.now = n.now.Add(forElection)
+	page, _ := cut.Message(nil, n.now)
+	cut.MayHaveSent(page)
+	if _, ok := cut.Message(nil, n.now); !ok {
+		t.Error("the page is not sent again")
+	}
+	cut.End(&n.book, "h", n.now)
+	n.lasts(newEstate(1).Document, time.Minute)
+	if end := n.got("ok quorum_back")[0]; end.Incident != page.Incident {
+		t.Errorf("after %+v came %+v", page, end)
+	}
+}

@@ -23,7 +23,7 @@ type Outage struct {
 	Since  time.Time        `json:"since"`
 	ID     string           `json:"id"`
 	Told   trouble.Severity `json:"told"`
-	ToldAt time.Time        `json:"told_at,omitzero"` // of the last message
+	ToldAt time.Time        `json:"told_at,omitzero"` // of the last message that may have arrived
 
 	patience time.Duration
 }
@@ -70,20 +70,24 @@ func (o *Outage) Sent(m notice.Message) {
 	o.ToldAt = m.Time
 }
 
+// MayHaveSent notes an attempt without an answer. The message is sent again, but it may already need an end.
+func (o *Outage) MayHaveSent(m notice.Message) { o.ToldAt = m.Time }
+
 // End posts that the quorum is back, if that is news.
 func (o *Outage) End(b *Book, host string, now time.Time) {
 	lasted := now.Sub(o.Since)
 	const slack = 5 * time.Second // the clocks of two machines differ
 	isOwn := strings.HasSuffix(o.ID, bootSuffix)
 	isKnown := b.Opened.UTC().After(o.Since.Add(slack))
+	isUntold := o.Told == "" && o.ToldAt.IsZero()
 	switch {
-	case o.Told == "" && (isKnown || lasted < o.patience+usual):
+	case isUntold && (isKnown || lasted < o.patience+usual):
 		return
 	case isOwn:
 		b.Opened = policy.TimeOf(now)
 	case b.nextID() == o.ID:
 		b.takeID(now)
-	case o.Told == "", b.isOpen(o.ID), b.hasEndedSince(o.ID, o.ToldAt): // whoever has taken the ID sends its end
+	case isUntold, b.isOpen(o.ID), b.hasEndedSince(o.ID, o.ToldAt): // whoever has taken the ID sends its end
 		return
 	}
 	m := notice.Message{ID: o.ID + "-back", Incident: o.ID, Time: now.UTC(), Type: notice.QuorumBack, Level: trouble.Resolved}

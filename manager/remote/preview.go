@@ -55,7 +55,7 @@ func (p Picture) Preview(a explain.Action) Preview {
 }
 
 // Seal returns a short hash of what a preview promises. It leaves out the notes, whose numbers may change each second.
-func (p Preview) Seal() string { return fmt.Sprintf("%.12x", sha256.Sum256([]byte(p.Facts()))) }
+func (p Preview) Seal() string { return fmt.Sprintf("%.12x", sha256.Sum256([]byte(p.Promise()))) }
 
 // ErrChanged means that an action would no longer do what its preview said.
 var ErrChanged = errors.New("the cluster has changed since you saw the preview, so nothing was done. Read the new preview")

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -270,6 +271,14 @@ func (v *progressView) waits() bool { return !v.Done || v.Sequel.Pending }
 
 // Setback says why the sequel is bad. The buttons below it stand for the error's hint.
 func (v *progressView) Setback() string { return errors.Unwrap(v.Sequel.Err).Error() }
+
+// Subject returns the app to which the buttons "Why?" and "Logs" lead, or "".
+func (v *progressView) Subject() policy.App {
+	if v.Verb == service.VerbForget {
+		return ""
+	}
+	return cmp.Or(v.Sequel.App, v.App)
+}
 
 // Tone is that of the result. It is Normal only while all that is known is good.
 func (v *progressView) Tone() explain.Tone {

@@ -3,6 +3,7 @@ package web
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/regent/regent/bus/service"
@@ -94,6 +95,38 @@ func (v *appView) setMoves(moves []explain.Move) {
 	v.Lanes = slices.Compact(slices.Sorted(slices.Values(v.Lanes)))
 }
 
+// refusal is one reason why some buttons are grey.
+type refusal struct {
+	labels []string
+	Reason string
+}
+
+// Subject begins the sentence, as in "Stop and Pause are".
+func (r refusal) Subject() string {
+	last := len(r.labels) - 1
+	if last == 0 {
+		return r.labels[0] + " is"
+	}
+	return strings.Join(r.labels[:last], ", ") + " and " + r.labels[last] + " are"
+}
+
+// Refusals names each reason once.
+func (v *appView) Refusals() (all []refusal) {
+	for _, o := range v.Offers {
+		isObvious := o.Label == "Start" && v.Row.State == status.AppRunning
+		if o.Refusal == "" || isObvious {
+			continue
+		}
+		i := slices.IndexFunc(all, func(r refusal) bool { return r.Reason == o.Refusal })
+		if i < 0 {
+			i = len(all)
+			all = append(all, refusal{Reason: o.Refusal})
+		}
+		all[i].labels = append(all[i].labels, o.Label)
+	}
+	return all
+}
+
 // MayMove reports whether a forecast has times.
 func (v *appView) MayMove() bool {
 	return slices.ContainsFunc(v.Row.Seats, func(s explain.Seat) bool { return s.IsNext })
@@ -134,7 +167,7 @@ func (v *appView) describe(p remote.Picture) {
 		}
 	}
 	for _, c := range v.Why.Candidates {
-		row := appNode{Name: c.Node, Standing: c.Text, Past: c.Past, Owns: c.Node == a.Node, Unable: c.Standing.Unable()}
+		row := appNode{Name: c.Node, Standing: c.Text, Past: c.Past, Owns: slices.Contains(a.RunsOn(), c.Node), Unable: c.Standing.Unable()}
 		row.IfLost, _ = ifLost(p, a, c.Node)
 		if mayAct {
 			row.Offers = offersOn(p, a, c.Candidate)
@@ -145,7 +178,7 @@ func (v *appView) describe(p remote.Picture) {
 		if slices.ContainsFunc(v.Nodes, func(listed appNode) bool { return listed.Name == n.Name }) {
 			continue
 		}
-		if text, hits := ifLost(p, a, n.Name); slices.Contains(a.Hosts(), n.Name) {
+		if text, hits := ifLost(p, a, n.Name); slices.Contains(a.RunsOn(), n.Name) {
 			v.Nodes = append(v.Nodes, appNode{Name: n.Name, Standing: "runs it", Owns: true, IfLost: text})
 		} else if slices.Contains(a.DownOn, n.Name) {
 			row := appNode{Name: n.Name, Standing: "should run it, but does not", Unable: true}

@@ -46,12 +46,26 @@ type Preview struct {
 	Apps    []policy.App // the apps that will start, stop or move
 
 	LosesData bool // the Warning names a loss, and the action needs Action.LoseData
+
+	gist []string // if set, Promise has it in place of Steps
 }
 
-// Facts is equal for two previews only if they promise the same.
+// Facts returns all that the preview says.
 func (p Preview) Facts() string {
 	return strings.Join(append([]string{p.Title, p.Warning, p.Refusal}, p.Steps...), "\n")
 }
+
+// Promise is equal for two previews only if they promise the same. Unlike Facts, it leaves out where an app is at the
+// moment, if that does not matter. Otherwise nobody could confirm a command about an app that keeps crashing.
+func (p Preview) Promise() string {
+	if p.gist != nil {
+		p.Steps = p.gist
+	}
+	return p.Facts()
+}
+
+// promiseApps is for a command that reaches its apps wherever they are. The steps so far stay a part of the promise.
+func (p *Preview) promiseApps() { p.gist = append(slices.Clone(p.Steps), status.Join(p.Apps, " ")) }
 
 func (p *Preview) add(format string, args ...any) {
 	p.Steps = append(p.Steps, fmt.Sprintf(format, args...))
@@ -85,9 +99,9 @@ func PreviewOf(d *status.Document, action Action) Preview {
 	case verb == "reset":
 		previewReset(d, &p, a, action)
 	case verb == "permit" && action.Permitted:
-		previewPermit(&p, a, action.Node)
+		previewPermit(d, &p, a, action.Node)
 	case verb == "accept":
-		previewAccept(&p, a, action.Node)
+		previewAccept(d, &p, a, action.Node)
 	case verb == "start" && action.On != "":
 		previewStartOn(d, &p, a, action.On)
 	case verb == "start":
@@ -156,7 +170,7 @@ func previewTakeover(d *status.Document, p *Preview, a *status.App, to node.Name
 	case a.Candidates[i].Rehearsal.Failed():
 		p.Refusal = fmt.Sprintf("%s can't take over: it has failed its rehearsal. %s", to, trouble.AfterFailedRehearsal(a.Name, to))
 	default:
-		p.Apps = a.Group()
+		p.Apps = unhalted(d, a.Group())
 		if a.Candidates[i].Incomplete {
 			p.LosesData, p.Warning = true, wouldLose(a, to)+". "+MoveWithoutLoss(d, a)
 		} else if a.Node != "" && Copier(d, a) == trouble.ByRegent {
@@ -166,14 +180,14 @@ func previewTakeover(d *status.Document, p *Preview, a *status.App, to node.Name
 		for _, job := range followersOf(d, a) {
 			p.add("the job %s moves too", job.Name)
 		}
-		for _, app := range slices.Backward(p.Apps) {
-			if a.Node != "" {
-				p.add("%s stops on %s", app, a.Node)
-			}
+		if crashesInGroup(d, a) {
+			p.promiseApps()
 		}
+		p.addStops(d, p.Apps)
 		for _, app := range p.Apps {
 			p.add("%s starts on %s when the old instance is gone. The app is down in between", app, to)
 		}
+		p.addStayStopped(d, a)
 		p.add("%s stays on %s until you move it, that node goes down, or a node that comes earlier in the list restarts", a.Name, to)
 	}
 }
@@ -183,18 +197,24 @@ func previewStart(d *status.Document, p *Preview, a *status.App) {
 		p.Refusal = appSentence(a)
 		return
 	}
-	if p.Apps = a.Group(); a.Order.Is(policy.OrderStop) {
+	p.Apps = startedWith(d, a)
+	if a.Order.Is(policy.OrderStop) {
 		p.Warning = status.OneLine(a.Order.Sentence(d.Zone))
 	}
 	willing := func(c status.Candidate) bool {
-		return mayClaim(c) || c.Standing == status.StandingUnstarted || c.Standing == status.StandingFailed
+		if c.Standing == status.StandingUnstarted { // that standing hides a drain and a missing permission
+			permitted, known := a.Permitted[c.Node]
+			return !d.FindNode(c.Node).Drained && (permitted || !known)
+		}
+		return mayClaim(c) || c.Standing == status.StandingFailed
 	}
 	switch best := choose(withCompleteData(headOf(d, a)), loadOf(d), nil, willing); {
 	case a.Local():
 		p.add("%s starts on each node that has a command for it", a.Name)
 	case a.IsOut():
-		p.Apps = slices.DeleteFunc(append(slices.Clone(a.Needs), a.Name), func(app policy.App) bool { return !d.FindApp(app).IsOut() })
-		p.add("%s starts on %s, where its group is", status.ListOf(p.Apps), a.Node)
+		for _, app := range p.Apps {
+			p.add("%s starts on %s, where its group is", app, a.Node)
+		}
 	case a.Node != "":
 		p.add("%s runs on %s. The other nodes of its list become standbys. If one comes earlier in the list, the app may move there", a.Name, a.Node)
 	case best == "":
@@ -204,6 +224,7 @@ func previewStart(d *status.Document, p *Preview, a *status.App) {
 			p.add("%s starts on %s", app, best)
 		}
 	}
+	p.addStayStopped(d, a)
 	for _, needed := range lacksDependencies(d, a) {
 		p.add("%s waits until %s runs", a.Name, needed)
 	}
@@ -216,16 +237,13 @@ func previewStop(d *status.Document, p *Preview, a *status.App, action Action) {
 		return
 	}
 	members, jobs := stoppedWith(d, a, action)
-	p.Apps = members
+	p.Apps = unhalted(d, members)
 	p.Steps = RunLines(d, action)
 	for _, job := range jobs {
 		p.add("the job %s stops too", job.Name)
 	}
-	for _, app := range slices.Backward(p.Apps) {
-		if hosts := a.Hosts(); len(hosts) > 0 {
-			p.add("%s stops on %s", app, status.ListOf(hosts))
-		}
-	}
+	p.promiseApps()
+	p.addStops(d, p.Apps)
 	p.add("no node takes over. %s stays stopped until somebody starts it, also when nodes restart", a.Name)
 	var dependants []policy.App
 	for i := range d.Apps {
@@ -243,7 +261,7 @@ func previewRestart(d *status.Document, p *Preview, a *status.App, action Action
 		p.Refusal = appSentence(a)
 		return
 	}
-	p.Apps = reachOf(d, a)
+	p.Apps = appsWhere(d, reachOf(d, a), func(b *status.App) bool { return !b.IsOut() })
 	p.Steps = RunLines(d, action)
 	if a.Job != nil && a.Together == nil {
 		if !a.InRun() {
@@ -251,6 +269,9 @@ func previewRestart(d *status.Document, p *Preview, a *status.App, action Action
 		}
 		p.add("the job stays scheduled on %s", a.Node)
 		return
+	}
+	if crashesInGroup(d, a) {
+		p.promiseApps()
 	}
 	for _, n := range a.Hosts() {
 		for _, app := range p.Apps {
@@ -267,7 +288,7 @@ func previewPause(d *status.Document, p *Preview, action Action, a *status.App) 
 	case action.Verb == "resume":
 		p.add("the pause ends now. It was ordered %s", status.OneLine(d.Pauses[i].Order.Details(d.Zone)))
 		for j := range d.Apps {
-			if b := &d.Apps[j]; b.Cause == status.CausePaused && (a == nil || slices.Contains(a.Group(), b.Name)) {
+			if b := &d.Apps[j]; b.Cause == status.CausePaused && !isHalted(d, b) && (a == nil || slices.Contains(a.Group(), b.Name)) {
 				p.Apps = append(p.Apps, b.Name)
 				p.add("%s may move now: the pause has held it", b.Name)
 			}
@@ -301,7 +322,10 @@ func previewDrain(d *status.Document, p *Preview, action Action) {
 		p.add("the drain ends now. It was ordered %s", status.OneLine(n.Drain.Details(d.Zone)))
 		p.add("%s may run apps again, and its local apps start", n.Name)
 		for i := range d.Apps {
-			if a := &d.Apps[i]; returnsTo(a, n.Name) {
+			switch a := &d.Apps[i]; {
+			case a.Local() && slices.Contains(a.StartedOn, n.Name):
+				p.Apps = append(p.Apps, a.Name)
+			case returnsTo(a, n.Name) && !isHalted(d, a):
 				p.Apps = append(p.Apps, a.Name)
 				p.add("%s moves to %s, unless a pause, its settings or a takeover hold it", a.Name, n.Name)
 			}
@@ -317,10 +341,31 @@ func previewDrain(d *status.Document, p *Preview, action Action) {
 			p.Warning = fmt.Sprintf("%s would stay. %s", a.Name, trouble.MoveWithoutLoss(Mover(d, a)))
 		}
 		p.add("%s takes no app until the drain ends, even if it restarts", action.Node)
-		if p.Apps = n.Running; QuorumLoss(d, action.Node) != "" {
+		p.Apps = drainedApps(d, action.Node)
+		p.gist, _ = DrainSteps(withoutCrashing(d), action.Node, action.Force) // their cause would have refused the drain above
+		if QuorumLoss(d, action.Node) != "" {
 			p.Warning = fmt.Sprintf("don't stop %s after the drain, because %s", action.Node, QuorumLoss(d, action.Node))
 		}
 	}
+}
+
+// drainedApps returns the apps that a drain takes off node n.
+func drainedApps(d *status.Document, n node.Name) (apps []policy.App) {
+	for i := range d.Apps {
+		a := &d.Apps[i]
+		waitsThere := a.State == status.AppBackoff && a.LastExit != nil && a.LastExit.Node == n
+		if (slices.Contains(a.Hosts(), n) || waitsThere) && !isHalted(d, a) {
+			apps = append(apps, a.Name)
+		}
+	}
+	return apps
+}
+
+// withoutCrashing returns the status without the apps whose place may change each second.
+func withoutCrashing(d *status.Document) *status.Document {
+	calm := *d
+	calm.Apps = slices.DeleteFunc(slices.Clone(d.Apps), func(a status.App) bool { return crashesInGroup(d, &a) })
+	return &calm
 }
 
 // returnsTo reports whether the app may move to node n when that node can run it again.
@@ -349,6 +394,8 @@ func StepsOfDrain(d *status.Document, o policy.Order) (steps []string, cause pol
 		case slices.Contains(a.RunningOn, n):
 			p.add("%s would stop on %s: it is a local app", a.Name, n)
 		case !moves && headOf(d, a).BlocksDrain[n] == "":
+		case isOnlyCarried(d, a, next):
+			p.add(staysStopped, a.Name)
 		case next == "" && headOf(d, a).BlocksDrain[n] == "" && !a.ShouldRun():
 			p.add("%s is stopping", a.Name)
 		case next == "" && headOf(d, a).BlocksDrain[n] == "" && bestIncomplete(headOf(d, a)) != "":
@@ -392,6 +439,17 @@ func StepsOfDrain(d *status.Document, o policy.Order) (steps []string, cause pol
 		p.add("no app runs on %s", n)
 	}
 	return p.Steps, cause
+}
+
+// isOnlyCarried reports whether a drain has nothing to say about a member, except that it stays stopped.
+func isOnlyCarried(d *status.Document, a *status.App, next node.Name) bool {
+	switch {
+	case !isHalted(d, a):
+		return false
+	case next == "": // another member says why the group can't move
+		return len(unhalted(d, a.Group())) > 0
+	}
+	return !headOf(d, a).Candidate(next).Incomplete // a stopped member loses its data like any other
 }
 
 // orEquals names the chosen node, and the others of its priority. If several apps move at once, it depends on their order which of these gets one.

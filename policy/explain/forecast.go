@@ -68,6 +68,11 @@ func ForecastOf(d *status.Document, without ...node.Name) []Forecast {
 		}
 	}
 	failOver(d, all, moving, without)
+	for i := range d.Apps { // only now, because the other members follow the forecast of the first
+		if a := &d.Apps[i]; isHalted(d, a) {
+			all[i] = Forecast{App: a.Name, Fate: FateIdle}
+		}
+	}
 	return all
 }
 
@@ -168,7 +173,7 @@ func failOverApp(d *status.Document, a *status.App, all []Forecast, load map[nod
 		f.TriesFirst = first
 	}
 	for _, i := range needsOf(d, a) {
-		if all[i].Fate == FateHomeless || all[i].Fate == FateIdle {
+		if all[i].Fate == FateHomeless || all[i].Fate == FateIdle || isHalted(d, &d.Apps[i]) {
 			return homeless("it starts only after %s, which would not run", all[i].App)
 		}
 		f.MinMS, f.MaxMS = max(f.MinMS, all[i].MinMS), max(f.MaxMS, all[i].MaxMS)

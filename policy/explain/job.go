@@ -21,7 +21,7 @@ func jobNotes(d *status.Document, a *status.App) []string {
 	case a.InRun():
 		return []string{runText(d, a.Job.Run) + " is under way"}
 	case len(a.Job.Results) > 0:
-		return []string{resultText(d, a.Job.Results[len(a.Job.Results)-1])}
+		return []string{ResultText(d, a.Job.Results[len(a.Job.Results)-1])}
 	}
 	return nil
 }
@@ -47,7 +47,7 @@ func jobLines(d *status.Document, a *status.App) []string {
 	}
 	for _, r := range slices.Backward(j.Results) {
 		if r != j.Trouble { // the troubles have that one
-			lines = append(lines, resultText(d, r))
+			lines = append(lines, ResultText(d, r))
 		}
 	}
 	return lines
@@ -90,7 +90,8 @@ func runText(d *status.Document, r job.Run) string {
 	return "the run due at " + d.TimeText(r.Due)
 }
 
-func resultText(d *status.Document, r job.Result) string {
+// ResultText says how a run has ended, with the times in the reader's zone.
+func ResultText(d *status.Document, r job.Result) string {
 	text := runText(d, r.Run)
 	switch {
 	case r.Until > r.Due:

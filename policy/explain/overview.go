@@ -114,7 +114,7 @@ type Row struct {
 	*status.App
 	Tone     Tone
 	Progress string   // see App.StateText
-	Failover string   // what happens if the app's node goes down, such as "next: node2 after 5 s"
+	Failover string   // what happens if the app's node goes down, such as "next: node2 within 5 s"
 	Notes    []string // why the app does not run, or what is wrong with it
 	Seats    []Seat   // the app's nodes, best first
 
@@ -126,11 +126,12 @@ type Seat struct {
 	Node     node.Name
 	Equal    bool // it has the same priority as the node before it
 	Owns     bool
+	Idle     bool   // it owns the app's group, but does not run this member
 	IsNext   bool   // it gets the app if the owner goes down
 	Obstacle string // why it can't take the app over now
 }
 
-// Rows describes all apps. The apps with problems come first. The apps of a group stand together, in start order.
+// Rows describes all apps. The apps with problems come first. The apps of a group stand together, in start order, unless they are stopped.
 func Rows(d *status.Document, now time.Time) []Row {
 	forecasts := map[node.Name][]Forecast{}
 	rows := make([]Row, len(d.Apps))
@@ -155,7 +156,9 @@ func sortRows(rows []Row) {
 		urgencies[r.Group()[0]] = append(urgencies[r.Group()[0]], r.urgency())
 	}
 	for i, r := range rows {
-		rows[i].lift = r.urgency() - slices.Min(urgencies[r.Group()[0]])
+		if r.urgency() != atRest { // a stopped member stands with the stopped apps
+			rows[i].lift = r.urgency() - slices.Min(urgencies[r.Group()[0]])
+		}
 	}
 	slices.SortStableFunc(rows, func(a, b Row) int {
 		return cmp.Or(
@@ -185,10 +188,8 @@ func rowOf(d *status.Document, a *status.App, f Forecast, troubles trouble.List,
 		r.Failover = a.RunBy() + ", " + status.Counted(max(len(a.Candidates)-1, 0), "standby")
 	case f.Fate == FateMoves && f.Reason != "":
 		r.Failover = fmt.Sprintf("next: %s, but it is not ready", f.Then)
-	case f.Fate == FateMoves && f.MinMS == 0:
-		r.Failover = fmt.Sprintf("next: %s at once", f.Then)
-	case f.Fate == FateMoves:
-		r.Failover = fmt.Sprintf("next: %s after %g s", f.Then, float64(f.MinMS)/1000)
+	case f.Fate == FateMoves: // the time of a lost machine. The app's own page also has the shorter one
+		r.Failover = fmt.Sprintf("next: %s within %g s", f.Then, float64(f.MaxMS)/1000)
 	case f.Fate == FateHomeless:
 		reason, _, _ := strings.Cut(f.Reason, " (") // the seats show the details
 		reason, _, _ = strings.Cut(reason, ": ")
@@ -247,6 +248,7 @@ func seatsOf(d *status.Document, a *status.App, next node.Name) (seats []Seat) {
 	}
 	for i, c := range a.Candidates {
 		s := Seat{Node: c.Node, Equal: i > 0 && a.Rank(c.Node) == a.Rank(a.Candidates[i-1].Node), Owns: c.Node == a.Node, IsNext: c.Node == next}
+		s.Idle = s.Owns && a.IsOut()
 		if c.Standing.Unable() && !s.Owns {
 			if s.Obstacle = status.OneLine(standingText(d, c)); !d.Quorum.OK && (c.Standing == status.StandingNoRecords || c.Standing == status.StandingNoSession) {
 				s.Obstacle = "no quorum"
@@ -259,7 +261,7 @@ func seatsOf(d *status.Document, a *status.App, next node.Name) (seats []Seat) {
 		seats = append(seats, s)
 	}
 	if a.Node != "" && a.Rank(a.Node) < 0 { // the list has changed while the app ran
-		seats = append(seats, Seat{Node: a.Node, Owns: true})
+		seats = append(seats, Seat{Node: a.Node, Owns: true, Idle: a.IsOut()})
 	}
 	return seats
 }
@@ -275,15 +277,21 @@ func (r Row) urgency() int {
 	case r.State == status.AppRunning:
 		return 2
 	}
-	return 3
+	return atRest
 }
+
+// atRest is the urgency of an app that is stopped, and should be.
+const atRest = 3
+
+// IsAtRest reports whether the app is stopped, and should be. Such an app must look neither good nor bad.
+func (r Row) IsAtRest() bool { return r.urgency() == atRest }
 
 // Matches reports whether the filter is a part of the app's name, or of the name of a node that runs the app.
 func (r Row) Matches(filter string) bool {
 	has := func(name string) bool {
 		return strings.Contains(strings.ToLower(name), strings.ToLower(strings.TrimSpace(filter)))
 	}
-	return has(string(r.Name)) || slices.ContainsFunc(r.Seats, func(s Seat) bool { return s.Owns && has(string(s.Node)) })
+	return has(string(r.Name)) || slices.ContainsFunc(r.Seats, func(s Seat) bool { return s.Owns && !s.Idle && has(string(s.Node)) })
 }
 
 // Group is a part of a list of apps.
@@ -323,7 +331,7 @@ func (r Row) groupTitle(by string) string {
 	case by == ByNode && r.Local():
 		return "Local apps"
 	case by == ByNode:
-		return cmp.Or(string(r.Node), "On no node")
+		return cmp.Or(status.Join(r.RunsOn(), ", "), "On no node")
 	}
 	return [...]string{"Need attention", "Need attention", "Running", "Stopped"}[r.placeInList()]
 }

@@ -48,7 +48,7 @@ func TestProblemsComeFirst(t *testing.T) {
 		t.Errorf("the headline is %s", got)
 	}
 	for by, want := range map[string]string{
-		ByState: "Need attention: mail-out (), mail-in (no failover: no other node can run it), Running: db (next: n2@h after 5 s), web (next: n2@h after 5 s), ",
+		ByState: "Need attention: mail-out (), mail-in (no failover: no other node can run it), Running: db (next: n2@h within 6 s), web (next: n2@h within 6 s), ",
 		ByName:  "mail: mail-out (), mail-in",
 		ByNode:  "On no node: mail-out (), n2@h: mail-in",
 	} {

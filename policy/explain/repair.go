@@ -13,13 +13,16 @@ import (
 // What will the commands do that troubles advise? action.go has the previews of the others.
 
 func previewReset(d *status.Document, p *Preview, a *status.App, action Action) {
-	p.Apps = a.Group()
+	p.Apps = unhalted(d, reachOf(d, a))
+	if hasFailedOnBetter(a) {
+		p.Apps = unhalted(d, a.Group())
+	}
 	p.add("the nodes forget the crashes and failures of %s, and its failed rehearsals", a.Name)
 	for _, n := range a.NodesWhere(func(c status.Candidate) bool { return c.Standing == status.StandingCleanup }) {
 		p.add("%s runs the cleanup again", n)
 	}
 	if a.Job != nil && a.Job.Trouble != (job.Result{}) {
-		p.add("this warning ends: %s", resultText(d, a.Job.Trouble))
+		p.add("this warning ends: %s", ResultText(d, a.Job.Trouble))
 	}
 	if a.Job != nil && a.Job.ClockAhead {
 		p.Warning = "the due times that a wrong clock has used up are run again"
@@ -38,14 +41,14 @@ func previewReset(d *status.Document, p *Preview, a *status.App, action Action) 
 	}
 }
 
-func previewPermit(p *Preview, a *status.App, n node.Name) {
+func previewPermit(d *status.Document, p *Preview, a *status.App, n node.Name) {
 	if a.Candidate(n).Standing != status.StandingDenied {
 		p.Refusal = fmt.Sprintf("no missing permission keeps %s from %s", a.Name, n)
 		return
 	}
 	p.add("%s may run %s again. That lasts until the node restarts", n, a.Name)
 	if returnsTo(a, n) {
-		p.Apps = a.Group()
+		p.Apps = unhalted(d, a.Group())
 		p.add("%s moves to %s, which comes earlier in its list", status.ListOf(p.Apps), n)
 	}
 }
@@ -63,13 +66,13 @@ func previewStartOn(d *status.Document, p *Preview, a *status.App, n node.Name) 
 	default:
 		p.add("%s becomes a standby of %s. If it is the best node that can run the app, the app starts there or moves there", n, a.Name)
 	}
-	p.Apps = a.Group()
+	p.Apps = unhalted(d, a.Group())
 	p.add("that lasts until the node restarts")
 }
 
 // previewAccept leaves the refusals and the details of the loss to manager/remote, which the command line uses too.
-func previewAccept(p *Preview, a *status.App, n node.Name) {
-	p.Apps = a.Group()
+func previewAccept(d *status.Document, p *Preview, a *status.App, n node.Name) {
+	p.Apps = unhalted(d, a.Group())
 	p.add("the data on %s becomes the current data of %s, and the next start is there", n, a.Name)
 	p.add("the data of all other nodes counts as old, until it has been copied again")
 	p.Warning = fmt.Sprintf("%s loses whatever it has written that the data on %s lacks", a.Name, n)

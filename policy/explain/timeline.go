@@ -45,6 +45,7 @@ const (
 	EndsFinished  Ending = "ended"      // without an error
 	EndsRestarted Ending = "restarted"  // an instance has ended, and a later one has come up
 	EndsUnproven  Ending = "unproven"   // the present epoch of an app that has not run well since its last crash
+	EndsStopped   Ending = "stopped"    // the present epoch of an app that is stopped, perhaps while its group runs on
 	EndsLost      Ending = "node lost"
 	EndsFailed    Ending = "failed"
 )
@@ -52,9 +53,12 @@ const (
 // Ending returns how an epoch of app a has gone so far.
 func (m Move) Ending(a *status.App) Ending {
 	finished := a.LastExit != nil && a.LastExit.Epoch == m.Claim.Epoch && a.LastExit.Clean()
+	isStopped := a.IsOut() || a.State == status.AppStopped && !a.Singleton
 	switch {
 	case m.lost:
 		return EndsLost
+	case isStopped && m.Claim.Epoch == a.Epoch && !m.failed:
+		return EndsStopped
 	case a.Job != nil: // its instances are runs, which have results of their own
 		return EndsWell
 	case m.failed && finished:

@@ -169,6 +169,10 @@ func (f *finder) crashes(a *status.App) {
 	switch {
 	case a.State != status.AppRunning:
 		return
+	case a.CrashesElsewhere && a.Restarts == 0:
+		return
+	case a.CrashesElsewhere: // as after a move that has failed
+		t.Kind, t.Text = trouble.Restarted, restarts+", all on other nodes"
 	case a.Restarts > 1 && !cured:
 		t.Kind, t.Text = trouble.Crashing, restarts+": it keeps crashing"
 	case a.CrashesRecur:
@@ -226,7 +230,7 @@ func (f *finder) runs(a *status.App) {
 		} else if !j.ClockAhead { // a reset would also repeat due times
 			advice += fmt.Sprintf(". To accept it, run: regent reset %s", a.Name)
 		}
-		f.add(trouble.Trouble{Kind: trouble.JobFailed, App: a.Name, Text: fmt.Sprintf("%s: %s", a.Name, resultText(f.Document, j.Trouble)), Advice: advice})
+		f.add(trouble.Trouble{Kind: trouble.JobFailed, App: a.Name, Text: fmt.Sprintf("%s: %s", a.Name, ResultText(f.Document, j.Trouble)), Advice: advice})
 	}
 }
 

@@ -17,6 +17,12 @@ func (m *display) showApart(a *app, s *status.App) {
 	s.Needs = names(needed[:len(needed)-1])
 	s.Apart = m.isApart(a)
 	s.StoppedAlone = m.stoppedMember(a) != nil
+	s.GivenUp = m.setbackOf(a).Why != ""
+	if halt := m.haltOf(a); halt != nil && halt.End == "" {
+		s.Halt = status.HaltOrdered
+	} else if halt != nil {
+		s.Halt = status.HaltEnded
+	}
 
 	cause := m.outCause(a)
 	isIdle := m.isIdleOrGone(a)

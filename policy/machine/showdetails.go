@@ -19,11 +19,14 @@ import (
 
 // addCrashes adds the reports of all nodes to the status of an app, and detects the state "backoff".
 func (m *display) addCrashes(a *app, s *status.App) {
-	var down, crashed bool
+	var down, crashed, onOwner bool
 	var next policy.Time
 	add := func(n node.Name, r CrashReport, failure string) {
 		s.Restarts += r.Restarts
 		s.CrashesRecur = s.CrashesRecur || r.Recurs
+		if n == s.Node {
+			onOwner = r.Restarts > 0 || r.Recurs
+		}
 		if old := cmp.Or(s.LastExit, &status.Exit{}); cmp.Or(cmp.Compare(r.Last.Epoch, old.Epoch), cmp.Compare(r.Last.Time, old.Time)) > 0 {
 			r.Last.Node = n
 			s.LastExit, down = new(r.Last), r.Down && (s.Local() || r.Last.Epoch == s.Epoch)
@@ -36,6 +39,9 @@ func (m *display) addCrashes(a *app, s *status.App) {
 	add(m.cfg.Self, m.crashReport(a), a.fitness.WhyFailed())
 	for mb, ab := range m.reporters(a) {
 		add(mb.name, ab.Crashes, ab.Error)
+	}
+	if s.Restarts > 0 || s.CrashesRecur {
+		s.CrashesElsewhere = s.Node != "" && !onOwner && s.State == status.AppRunning
 	}
 	switch {
 	case s.State == status.AppStarting && crashed, s.Local() && s.State == status.AppStopped && crashed:

@@ -29,6 +29,15 @@ const (
 	AppBlocked     AppState = "blocked"      // the app can't run until somebody removes the cause, which the status names
 )
 
+// Halt says why one member of a group stays stopped. A start of that member ends it, and so does a start of a member that needs it.
+type Halt string
+
+// The halts.
+const (
+	HaltOrdered Halt = "ordered" // an operator has stopped the member
+	HaltEnded   Halt = "ended"   // the member has ended by itself
+)
+
 // App describes one app. While it does not run, Node is empty, unless its group runs on. Epoch is then its last epoch, and Since is the
 // time of the last change. StartType and From are the values passed to the app at its start.
 type App struct {
@@ -53,6 +62,8 @@ type App struct {
 	Needs        []policy.App       `json:"needs,omitempty"`         // the members of its group without which it does not run
 	Apart        bool               `json:"apart,omitempty"`         // a stop leaves some of its group running
 	StoppedAlone bool               `json:"stopped_alone,omitempty"` // an operator has stopped it, or one that it needs, and not its group
+	Halt         Halt               `json:"halt,omitempty"`          // why this member itself stays stopped while its group runs
+	GivenUp      bool               `json:"given_up,omitempty"`      // this member itself keeps failing, and waits for its next attempt while its group runs
 	Follows      policy.App         `json:"follows,omitempty"`       // of a job: the app, or the first app of the group, on whose node it runs
 	After        []policy.App       `json:"after,omitempty"`         // these apps must run before this app starts
 	Error        string             `json:"error"`
@@ -98,6 +109,8 @@ type App struct {
 	Failback  *Failback     `json:"failback,omitempty"` // set while the app waits to move back
 
 	CrashesRecur bool `json:"crashes_recur,omitempty"` // it crashes again and again, although it runs well in between
+
+	CrashesElsewhere bool `json:"crashes_elsewhere,omitempty"` // all crashes that still count were on other nodes than Node
 
 	Restarts    int         `json:"restarts"`     // on all nodes that are up, since the app last ran well
 	NextAttempt policy.Time `json:"next_attempt"` // set while all nodes that could run the app are in backoff
@@ -158,7 +171,15 @@ func (a *App) Group() []policy.App {
 	return []policy.App{a.Name}
 }
 
-// Hosts returns the nodes that run the app.
+// RunsOn is like Hosts, but is empty for a member that is out.
+func (a *App) RunsOn() []node.Name {
+	if a.IsOut() {
+		return nil
+	}
+	return a.Hosts()
+}
+
+// Hosts returns the nodes that run the app, or that keep its place in a group.
 func (a *App) Hosts() []node.Name {
 	if a.Node != "" {
 		return []node.Name{a.Node}

@@ -28,7 +28,7 @@ func TestPageFollowsAFailover(t *testing.T) {
 	b.do("resize", "1180", "800")
 	b.open(link)
 	b.sees("#strip", "^All is well quorum ok: 3 of 3 voters are up 4 of 4 apps running$")
-	b.sees("#a-web", "running .* next: node2@lxw after 2 s")
+	b.sees("#a-web", "running .* next: node2@lxw within 21 s")
 	if url := b.location(); url != siteOf(link)+"/" || eval[string](b, `document.cookie`) != "" {
 		t.Errorf("the URL %s or a script can show a secret", url)
 	}

@@ -63,7 +63,7 @@ func TestPageTellsTheOutcome(t *testing.T) {
 	}
 	b.open(run)
 	s.Write("status", "7")
-	b.sees("#result.alarm", "That has failed. report: .*with status 7")
+	b.sees("#result.alarm", `That has failed. report: the run triggered at \S+ \S+ \S+ has failed on node1@lxw: .*with status 7`)
 	b.sees("#strip", "regent trigger report")
 	b.press("strip", "regent trigger report")
 	s.Write("status", "0")

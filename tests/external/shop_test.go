@@ -92,7 +92,8 @@ func (s *shop) awaitAllWell() {
 	s.T.Helper()
 	s.waitStatus("all is well", func(d status.Document) bool {
 		for _, a := range d.Apps {
-			if a.State != status.AppRunning || a.Cause != status.CauseBest && a.Cause != status.CausePinned && !a.Local() {
+			isSettled := a.Cause == status.CauseBest || a.Cause == status.CausePinned || a.Cause == status.CauseTogether
+			if a.State != status.AppRunning || !isSettled && !a.Local() {
 				return false
 			}
 		}

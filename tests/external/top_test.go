@@ -42,7 +42,7 @@ func TestTopInTmux(t *testing.T) {
 	tmux("new-session", "-d", "-x", "80", "-y", "24", rig.Regent(t)+` top; echo "exit code $?"; sleep 100`)
 	defer tmux("kill-server")
 
-	press(`All is well.*> +billing +running +node2@lxw +next: node3@lxw after 5 s.*q quit`)
+	press(`All is well.*> +billing +running +node2@lxw +next: node3@lxw within 21 s.*q quit`)
 	press(`web runs on node1@lxw, epoch 1.*the last move`, "G", "w")
 	s.Write("say", "\x1b[2J\x1b]0;title\a<b>\n")
 	press(`node1@lxw served request \d+.*\[2J.\]0;title.<b>`, "q", "l")

@@ -66,6 +66,8 @@ function holdLog() {
 function morph() {
 	const busy = dragged || !getSelection().isCollapsed;
 	if (pending === undefined || busy && Date.now() - touched < patience) return;
+	const heldLog = isLogBeingRead() && document.getElementById("log");
+	const heldAt = heldLog && heldLog.getBoundingClientRect().top;
 	Idiomorph.morph(live, pending, {
 		morphStyle: "innerHTML",
 		callbacks: {
@@ -73,6 +75,8 @@ function morph() {
 			beforeAttributeUpdated: (name) => name !== "open" && name !== "draggable",
 		},
 	});
+	// The cards above the log may have grown or shrunk.
+	if (heldLog?.isConnected) scrollBy(0, heldLog.getBoundingClientRect().top - heldAt);
 	pending = undefined;
 	document.title = document.getElementById("strip").dataset.title;
 	markDraggable();

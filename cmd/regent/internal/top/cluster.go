@@ -27,7 +27,14 @@ type Options struct {
 type cluster interface {
 	why(ctx context.Context, p remote.Picture, a *status.App) []string
 	logs(ctx context.Context, p remote.Picture, a *status.App, tail *remote.LogTail) []string
-	do(ctx context.Context, a explain.Action, seen remote.Preview) (remote.Outcome, error)
+	do(ctx context.Context, a explain.Action, seen remote.Preview) (result, error)
+}
+
+// result is what an action has achieved so far.
+type result struct {
+	remote.Outcome
+	after  remote.Picture                       // the first picture after the action
+	sequel func(*status.Document) remote.Sequel // says whether the action has lasted
 }
 
 // Remote is a real cluster.
@@ -75,10 +82,14 @@ func (r Remote) logs(ctx context.Context, p remote.Picture, a *status.App, tail 
 	return append(lines, tail.Warnings...)
 }
 
-func (r Remote) do(ctx context.Context, a explain.Action, seen remote.Preview) (remote.Outcome, error) {
+func (r Remote) do(ctx context.Context, a explain.Action, seen remote.Preview) (result, error) {
 	order, err := r.Confirm(ctx, a, seen.Seal())
 	if err != nil {
-		return remote.Outcome{}, err
+		return result{}, err
 	}
-	return order.Do(ctx)
+	outcome, err := order.Do(ctx)
+	if err != nil {
+		return result{}, err
+	}
+	return result{Outcome: outcome, after: r.Look(ctx, 0), sequel: order.Sequel}, nil
 }

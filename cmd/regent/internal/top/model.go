@@ -3,6 +3,7 @@ package top
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -53,6 +54,8 @@ type model struct {
 	action  explain.Action
 	preview remote.Preview
 	message string // the progress or result of the last action, or why a key did nothing
+
+	watched *doneMsg // the action whose result the message shows, while later pictures can still change that
 }
 
 type (
@@ -65,9 +68,9 @@ type (
 		lines []string
 	}
 	doneMsg struct {
-		title   string
-		outcome remote.Outcome
-		err     error
+		title  string
+		result result
+		err    error
 	}
 	tickMsg struct{} // redraws the age of the picture
 )
@@ -94,6 +97,7 @@ func (m *model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 		if m.picture = msg.Picture; m.screen == logs && m.scroll == 0 || m.screen == why && changed {
 			cmd = m.load()
 		}
+		m.judge(msg.Picture)
 	case textMsg:
 		if msg.visit == m.visit {
 			m.text, m.loading = msg.lines, false
@@ -162,7 +166,8 @@ func (m *model) press(k tea.KeyPressMsg) tea.Cmd {
 	case moves[key] != 0:
 		m.move(moves[key])
 	case key == "esc" && onList:
-		m.filter, m.message = "", ""
+		m.filter = ""
+		m.say("")
 	case key == "esc", key == "q", key == "n" && m.screen == confirm:
 		m.open(m.list)
 	case key == "y" && m.screen == confirm && m.preview.Refusal == "":
@@ -200,21 +205,21 @@ func (m *model) pressOnList(key string) tea.Cmd {
 	case key == "p":
 		m.open(problems)
 	case !m.MayAct && (key == "l" || key == "t" || key == "d"):
-		m.message = "your role may only read the status. This key needs the role operator"
+		m.say("your role may only read the status. This key needs the role operator")
 	case key == "d" && m.screen == nodeList && m.node != "":
 		m.askDrain(m.node)
 	case m.screen != appList || a == nil:
 	case key == "d" && a.Node == "":
-		m.message = "this app is on no single node. To choose a node, press Tab"
+		m.say("this app is on no single node. To choose a node, press Tab")
 	case key == "d":
 		m.askDrain(a.Node)
 	case key == "w", key == "enter":
 		m.open(why)
 		return m.load()
 	case key == "l" && a.IsFunction():
-		m.message = "the output of this function goes to its program"
+		m.say("the output of this function goes to its program")
 	case key == "l" && a.Singleton:
-		m.message = "the output of this command goes to its regent run"
+		m.say("the output of this command goes to its regent run")
 	case key == "l":
 		m.open(logs)
 		return m.load()
@@ -264,20 +269,44 @@ func (m *model) ask(a explain.Action) {
 func (m *model) start() tea.Cmd {
 	action, seen := m.action, m.preview
 	m.open(m.list)
-	m.message = seen.Title + ": the cluster is working on it"
+	m.say(seen.Title + ": the cluster is working on it")
 	return func() tea.Msg {
-		outcome, err := m.cluster.do(m.ctx, action, seen)
-		return doneMsg{seen.Title, outcome, err}
+		r, err := m.cluster.do(m.ctx, action, seen)
+		return doneMsg{seen.Title, r, err}
 	}
 }
 
 func (m *model) finish(d doneMsg) {
 	switch {
 	case d.err == nil:
-		m.message = strings.Join(append([]string{d.title + ": done"}, d.outcome.Warnings...), ". Careful: ")
+		m.say(d.title + ": the cluster has taken the command")
+		m.watched = &d
+		m.judge(d.result.after)
 	case errors.Is(d.err, remote.ErrChanged):
-		m.message = d.title + ": nothing was done, because the cluster has changed since the preview. Press the key again"
+		m.say(d.title + ": nothing was done, because the cluster has changed since the preview. Press the key again")
 	default:
-		m.message = d.title + ": " + remote.Describe(d.err)
+		m.say(d.title + ": " + remote.Describe(d.err))
+	}
+}
+
+// say replaces the message for good.
+func (m *model) say(text string) {
+	m.message = text
+	m.watched = nil
+}
+
+// judge keeps the message about the last action true. An app may fail after the action has succeeded.
+func (m *model) judge(p remote.Picture) {
+	d := m.watched
+	if d == nil || p.Outdated || p.Taken.Before(d.result.after.Taken) {
+		return
+	}
+	switch s := d.result.sequel(p.Document); {
+	case s.Err != nil:
+		m.say(fmt.Sprintf("%s: that was done, but it has not lasted. %v", d.title, errors.Unwrap(s.Err)))
+	case s.Pending:
+		m.message = d.title + ": no result yet: " + s.Text
+	default:
+		m.message = strings.Join(append([]string{d.title + ": done"}, d.result.Warnings...), ". Careful: ")
 	}
 }

@@ -2,6 +2,7 @@ package top
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -35,9 +36,9 @@ func (recorder) logs(context.Context, remote.Picture, *status.App, *remote.LogTa
 	return []string{strings.Repeat(hostile, 50)}
 }
 
-func (r recorder) do(_ context.Context, a explain.Action, _ remote.Preview) (remote.Outcome, error) {
+func (r recorder) do(_ context.Context, a explain.Action, _ remote.Preview) (result, error) {
 	r <- a
-	return remote.Outcome{}, nil
+	return result{after: crowd(0).Picture, sequel: func(*status.Document) remote.Sequel { return remote.Sequel{} }}, nil
 }
 
 // crowd returns 200 apps on 50 nodes. The health check of one app fails.
@@ -118,4 +119,25 @@ func TestScreenShowsEveryKindOfTrouble(t *testing.T) {
 			t.Errorf("the screen lacks %q:\n%s", want.Sentence(), screen)
 		}
 	})
+}
+
+func TestTheMessageFollowsAnActionThatDoesNotLast(t *testing.T) {
+	var sequel remote.Sequel
+	m := newModel(t.Context(), recorder(nil), Options{MayAct: true})
+	m.Update(doneMsg{title: "Drain n00@h", result: result{after: crowd(0).Picture, sequel: func(*status.Document) remote.Sequel { return sequel }}})
+	for _, step := range []struct {
+		remote.Sequel
+		want string
+	}{
+		{remote.Sequel{}, "Drain n00@h: done"},
+		{remote.Sequel{Pending: true, Text: "app000 waits"}, "no result yet: app000 waits"},
+		{remote.Sequel{Err: &remote.Error{Err: errors.New("app000 has failed")}}, "has not lasted. app000 has failed"},
+		{remote.Sequel{}, "has not lasted"},
+	} {
+		sequel = step.Sequel
+		m.Update(crowd(0))
+		if screen := m.View().Content; !strings.Contains(screen, step.want) {
+			t.Errorf("the screen lacks %q:\n%s", step.want, screen)
+		}
+	}
 }

@@ -241,7 +241,7 @@ func (m *model) appTable(room int) []line {
 			if r.Restarts > 0 {
 				state += ", " + status.Counted(r.Restarts, "restart")
 			}
-			return []string{string(r.Name), state, status.Join(r.Hosts(), " "), r.Failover}
+			return []string{string(r.Name), state, status.Join(r.RunsOn(), " "), r.Failover}
 		}})
 	}
 	if len(rows) == 0 && !m.picture.Taken.IsZero() {

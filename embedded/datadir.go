@@ -48,6 +48,12 @@ func LockDir(dir string) (*os.File, error) {
 // MarkStopping notes in a file from LockDir that this process will end soon.
 func MarkStopping(lock *os.File) { _, _ = lock.WriteString(stoppingMark) }
 
+// WasStopping reports whether the last process that has locked dir has called MarkStopping.
+func WasStopping(dir string) bool {
+	data, _ := os.ReadFile(filepath.Join(dir, "lock")) // the file is missing before the first start
+	return strings.HasSuffix(string(data), stoppingMark)
+}
+
 func inUseError(lockPath string) error {
 	inUse := fmt.Errorf("%w: %s", ErrDataDirInUse, filepath.Dir(lockPath))
 	data, _ := os.ReadFile(lockPath)

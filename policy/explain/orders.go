@@ -48,6 +48,8 @@ func orderRule(a *status.App, d *status.Document) string {
 			a.Name, pauseOf(d, a).Details(d.Zone), status.ResumeCommand(pauseOf(d, a)))
 	case a.Cause == status.CauseFailback && f != nil && f.Setting == status.WaitsForEligible:
 		return fmt.Sprintf("%s moves back to %s at %s, if the check eligible keeps passing there. To move it now, run: regent takeover %[1]s --to %[2]s", a.Name, f.Node, d.TimeText(f.At))
+	case a.Cause == status.CauseFailback && f != nil && f.Setting == status.WaitsForCalm:
+		return fmt.Sprintf("%s stays away from %s, because that node keeps failing. It moves back at %s, if the node stays up. To move it now, run: regent takeover %[1]s --to %[2]s", a.Name, f.Node, d.TimeText(f.At))
 	case a.Cause == status.CauseFailback && f != nil:
 		alsoPaused := ""
 		if a.Paused {

@@ -65,6 +65,7 @@ func appTroubles(d *status.Document, a *status.App) trouble.List {
 	f.copies(a)
 	f.unableStandbys(a)
 	f.noFailover(a)
+	f.adviseOnOneOff(a)
 	return f.found
 }
 

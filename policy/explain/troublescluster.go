@@ -107,6 +107,13 @@ func (f *finder) machines() {
 			}
 			f.add(trouble.Trouble{Kind: trouble.BadDisk, Node: n.Name, Text: fmt.Sprintf("%s can't write to its data directory", n.Name), Advice: advice})
 		}
+		if n.CalmAt != 0 {
+			f.add(trouble.Trouble{
+				Kind: trouble.NodeFlaps, Node: n.Name,
+				Text:   fmt.Sprintf("%s keeps failing: it was lost %d times in a short time", n.Name, n.Failures),
+				Advice: fmt.Sprintf("Check its network, its power and its log. This ends at %s if the node stays up, or when you restart regent there", f.TimeText(n.CalmAt)),
+			})
+		}
 		if n.WardenFails {
 			f.add(trouble.Trouble{
 				Kind: trouble.WardenFails, Node: n.Name,

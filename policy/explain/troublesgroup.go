@@ -90,6 +90,24 @@ func withOneSentence(d *status.Document, set trouble.List) trouble.List {
 	return set
 }
 
+// adviseOnOneOff adds to the troubles of a member that has exited with 0, and so has taken down those that need it.
+func (f *finder) adviseOnOneOff(a *status.App) {
+	needsIt := func(name policy.App) bool {
+		b := f.FindApp(name)
+		return b != nil && slices.Contains(b.Needs, a.Name)
+	}
+	i := slices.IndexFunc(a.Together, needsIt)
+	if e := a.LastExit; i < 0 || e == nil || e.Status != 0 || e.Cause.Kind != status.ExitStatus {
+		return
+	}
+	advice := fmt.Sprintf(". If %s should run once before %s, it can't be a member. Put it into the command of %[2]s, as in sh -c '%[1]s && exec %[2]s', or into ExecStartPre= of its unit", a.Name, a.Together[i])
+	for j := range f.found {
+		if t := &f.found[j]; slices.Contains([]trouble.Kind{trouble.Ended, trouble.AppDown, trouble.Crashing}, t.Kind) {
+			t.Advice += advice
+		}
+	}
+}
+
 // placeInGroup puts a job after the apps that it follows.
 func placeInGroup(a *status.App) int {
 	const afterAll = 1 << 30

@@ -109,7 +109,8 @@ func (f *finder) noFailover(a *status.App) {
 	}
 }
 
-// mayWorkNextTime reports whether only an earlier start speaks against a standby. A failover tries it again.
+// mayWorkNextTime reports whether only an earlier start, or another member, speaks against a standby. A failover tries it again.
 func mayWorkNextTime(c status.Candidate) bool {
-	return c.Standing == status.StandingFailed && c.Fault != fault.Untried && c.Fault != fault.WrongData
+	wouldFail := c.Fault == fault.Untried && !c.OthersLack || c.Fault == fault.WrongData
+	return c.Standing == status.StandingFailed && !wouldFail
 }

@@ -45,6 +45,7 @@ type app struct {
 	haltCheck    haltCheck
 	setback
 	fitness      fitness.State
+	lacks        bool            // the last look found that this very app could not start here; only for display
 	data         appdata.Report  // see DataChecked
 	found        *stateLook      // see StateFound; nil: this node has not looked under its claim
 	escaped      *policy.Escaped // see EscapeFound; nil: this node has had no news under its claim
@@ -102,6 +103,7 @@ func (m *Machine) addApp(ac AppConfig) *app {
 	a := &app{AppConfig: ac}
 	a.setSpec(ac.Spec)
 	a.fitness.FoundAtBoot(ac.Broken, ac.Rechecked)
+	a.lacks = ac.Broken != ""
 	a.fitness.Await(ac.Awaited)
 	a.fitness.InheritCleanup(ac.CleanupError, ac.CleanupFault)
 	a.key, a.restartType, a.permitted = policy.AppKey(ac.App), ac.Type, m.disk.Permitted(ac.App, !ac.Denied)

@@ -202,6 +202,9 @@ func (m *facts) failbackIsHeld(a *app) bool {
 
 func (m *facts) failbackWait(a *app) (time.Duration, string) {
 	wait, setting := a.Spec.Failback.Wait(m.cfg.Wall(), m.now.Sub(m.lease.Began()), m.now.Sub(m.lease.TroubleAt()), a.rec.Failbacks)
+	if longer := m.untilCalm(a); longer > max(wait, 0) {
+		wait, setting = longer, status.WaitsForCalm
+	}
 	for _, b := range m.groupOrSelf(a) {
 		if longer := b.fitness.ReturnAt().Sub(m.now); longer > max(wait, 0) {
 			wait, setting = longer, status.WaitsForEligible

@@ -101,6 +101,11 @@ func (in ProgramsChecked) apply(m *Machine) {
 	in.Began = cmp.Or(in.Began, m.now)
 	for _, a := range m.apps {
 		group, why := m.groupOrSelf(a), in.Broken[a.App]
+		if lacks := why != ""; lacks != a.lacks {
+			a.lacks = lacks
+			m.touch(a)
+			m.markChanged()
+		}
 		if standsBy := !group[0].fitness.Failed() && a.run == nil && a.claim == nil; (standsBy || why == "") && a.fitness.Found(why) {
 			m.touch(a)
 		}

@@ -21,6 +21,7 @@ func (in FirstLook) apply(m *Machine) {
 	a.fitness.Await(in.Awaited)
 	if in.Awaited == "" && a.claim == nil && !m.head(a).fitness.Failed() {
 		a.fitness.Found(in.Broken)
+		a.lacks = in.Broken != ""
 		m.noteBroken(a) // now, or the head of its group could ask for the app before this member is decided
 	}
 	m.touch(a)

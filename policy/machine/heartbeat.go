@@ -88,6 +88,7 @@ type AppHeartbeat struct {
 	Type    policy.RestartType `json:"type,omitempty"`
 	Unable  status.Standing    `json:"unable,omitempty"`  // why the node can't run the app, even after a start command
 	Retry   bool               `json:"retry,omitempty"`   // the pause after a failed start is over
+	Lacks   bool               `json:"lacks,omitempty"`   // this very app lacks something for its start; Unable may be about another member
 	Error   string             `json:"error,omitempty"`   // why the start failed
 	Fault   fault.Fault        `json:"fault,omitempty"`   // the cause behind Error
 	Running bool               `json:"running,omitempty"` // only for a local app
@@ -317,6 +318,7 @@ func (m *Machine) appHeartbeat(a *app) AppHeartbeat {
 	if a.Defined && (a.started || !a.permitted || a.fitness.CleanupError() != "" || a.fitness.Failed() || a.Spec == nil) || a.listed(m.cfg.Self) || m.lacksDisk(a) {
 		ab.Unable, ab.Error = m.groupObstacle(a)
 		ab.Fault = m.faultOn(a, m.cfg.Self, ab.Unable, ab.Error)
+		ab.Lacks = a.lacks && m.group(a) != nil
 	}
 	ab.Rechecks = m.awaitsRecheck(a)
 	ab.Round, ab.LosesData = a.move.Round(), a.take == takeCommand && a.losesData

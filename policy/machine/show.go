@@ -99,11 +99,23 @@ func (m *display) status(cache *statusCache) Status {
 	for i := range s.Nodes {
 		s.Nodes[i].Remarks = append(s.Nodes[i].Remarks, m.otherDisks(s.Nodes[i].Name)...)
 		s.Nodes[i].Running = cache.running[s.Nodes[i].Name]
+		m.showFailures(&s.Nodes[i])
 		if o := orderAbout(&m.facts, policy.KeyDrain, s.Nodes[i].Name); o.Is(policy.OrderDrain) {
 			s.Nodes[i].Drained, s.Nodes[i].Drain = true, o
 		}
 	}
 	return s
+}
+
+func (m *display) showFailures(s *status.Node) {
+	rec := m.knownOf(s.Name).value.Node
+	if rec == nil {
+		return
+	}
+	s.CalmAt = rec.Failures.CalmAt(m.cfg.Wall(), m.cfg.Calm)
+	if s.CalmAt != 0 {
+		s.Failures = rec.Failures.Count
+	}
 }
 
 func (m *display) selfStatus() status.Node {

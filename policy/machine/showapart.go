@@ -2,8 +2,10 @@ package machine
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/policy/trouble/fault"
 )
@@ -23,6 +25,11 @@ func (m *display) showApart(a *app, s *status.App) {
 	} else if halt != nil {
 		s.Halt = status.HaltEnded
 	}
+	s.Candidates = slices.Clone(s.Candidates) // earlier statuses share them
+	for i := range s.Candidates {
+		c := &s.Candidates[i]
+		c.OthersLack = c.Fault == fault.Untried && m.onlyOthersLack(a, c.Node)
+	}
 
 	cause := m.outCause(a)
 	isIdle := m.isIdleOrGone(a)
@@ -36,6 +43,17 @@ func (m *display) showApart(a *app, s *status.App) {
 	case cause != nil && isIdle:
 		m.showOut(a, cause, s, true)
 	}
+}
+
+// onlyOthersLack reports whether node n has all that the app needs, but not all that its group needs.
+func (m *facts) onlyOthersLack(a *app, n node.Name) bool {
+	lacks := func(b *app) bool {
+		if n == m.cfg.Self {
+			return b.lacks
+		}
+		return m.reportOf(b, n).Lacks
+	}
+	return slices.ContainsFunc(m.group(a), lacks) && !slices.ContainsFunc(m.withNeeded(a), lacks)
 }
 
 func (m *display) showOut(a, cause *app, s *status.App, isDown bool) {

@@ -130,6 +130,8 @@ type Candidate struct {
 
 	Fault fault.Fault `json:"fault,omitempty"` // the cause behind Error
 
+	OthersLack bool `json:"others_lack,omitempty"` // only members that the app does not need lack something there, so it can fail over without them
+
 	LagMS      *int64 `json:"lag_ms,omitempty"`     // how far a standby's copy of the data is behind the owner's last stamp; nil: unknown
 	Incomplete bool   `json:"incomplete,omitempty"` // a move to that node would lose the latest writes on App.DataOn
 

@@ -41,6 +41,9 @@ type Node struct {
 	LeaseReason    string `json:"lease_reason,omitempty"`     // why the short lease does not hold now
 	ShortIsDefault bool   `json:"short_is_default,omitempty"` // no file asks for the short lease
 
+	Failures int         `json:"failures,omitempty"` // in a short time, if there were at least two
+	CalmAt   policy.Time `json:"calm_at,omitempty"`  // when these no longer count, if the node stays up
+
 	WardenFails bool    `json:"warden_fails,omitempty"` // it starts wardens, but none keeps running
 	Remarks     Remarks `json:"remarks,omitempty"`
 

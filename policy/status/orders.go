@@ -25,11 +25,14 @@ func HeldBack(moves []string) string {
 type Failback struct {
 	Node    node.Name   `json:"node"`
 	At      policy.Time `json:"at"`
-	Setting string      `json:"setting"` // the key of "failback" that makes the app wait longest, or WaitsForEligible
+	Setting string      `json:"setting"` // the key of "failback" that makes the app wait longest, WaitsForEligible or WaitsForCalm
 }
 
 // WaitsForEligible is the Setting of a node whose check "eligible" has only just begun to pass again.
 const WaitsForEligible = "eligible"
+
+// WaitsForCalm is the Setting of a node that keeps failing.
+const WaitsForCalm = "calm"
 
 // ResumeCommand returns the command that ends a pause.
 func ResumeCommand(pause *policy.Order) string {

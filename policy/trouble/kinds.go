@@ -11,6 +11,7 @@ const (
 	VotersDown    Kind = "voters_down"
 	FragileQuorum Kind = "fragile_quorum"
 	NodeDown      Kind = "node_down"
+	NodeFlaps     Kind = "node_keeps_failing"
 	NodeStarting  Kind = "node_starting"
 	GivenUp       Kind = "given_up"
 	SpareDown     Kind = "spare_down"
@@ -161,6 +162,7 @@ var Table = []Row{
 	{Kind: VotersDown, Level: Degraded, Topic: "nodes", Alert: "RegentNodeDown", Meaning: "the quorum holds, but not all voters are up"},
 	{Kind: FragileQuorum, Level: Degraded, Topic: "failover", Meaning: "an app has standbys, but the loss of one machine would end the quorum"},
 	{Kind: NodeDown, Level: Degraded, Topic: "nodes", Alert: "RegentNodeDown", Meaning: "a voter, or a node of an app, is down or silent"},
+	{Kind: NodeFlaps, Level: Degraded, Topic: "nodes", Meaning: "a node has failed again within ten minutes of its return, and has not stayed up for ten minutes since"},
 	{Kind: NodeStarting, Level: Degraded, Topic: "nodes", Meaning: "a node has booted, and waits for other nodes"},
 	{Kind: GivenUp, Level: Degraded, Topic: "nodes", Meaning: "a node is down, and a recovery has given it up"},
 	{Kind: SpareDown, Level: Notice, Topic: "nodes", Meaning: "a node that is no voter, and in no list, is not up"},

@@ -172,7 +172,7 @@ func (n *testNode) boot() {
 	n.exit, n.cut, n.up, n.frozen = nil, false, false, false
 	cfg := machine.Config{
 		Self: n.name, Process: n.process, Host: n.host, PID: 1, Lease: c.lease, Sync: c.sync, Cluster: "c", Specification: n.specification(),
-		Apps: n.apps(), Hidden: n.hidden,
+		Apps: n.apps(), Hidden: n.hidden, Calm: policy.Calm,
 		Memory: n.memory, NewID: c.newID, Wall: func() policy.Time { return policy.Time((time.Duration(c.now) + n.slept).Milliseconds()) },
 	}
 	for _, o := range c.nodes {

@@ -136,6 +136,7 @@ func (w *World) config(a *simNode, nonce policy.Nonce) machine.Config {
 		Lease: a.lease, Apps: w.appConfigs(a, files), Sync: w.Knobs.Sync, Cluster: "sim", Specification: files,
 		FirstBoot: w.Knobs.Nodes, Memory: a.disk, Version: "sim",
 		Disk: a.diskID(), Lock: w.lockOf(a), Voters: w.Knobs.Nodes[:w.Knobs.Voters],
+		Calm:  a.lease.TTL, // so short that the checkers' time limits include it
 		NewID: w.id,
 		Wall: func() policy.Time {
 			return policy.Time((w.now + a.host.date + a.host.service.gain(w.now)).Milliseconds())

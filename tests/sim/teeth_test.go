@@ -440,6 +440,9 @@ var teeth = []tooth{
 // packageTeeth are bugs that package tests must catch. The simulation does not run that code, or
 // notices the bug too rarely.
 var packageTeeth = []tooth{
+	{name: "apps move back to a node that keeps failing", pkg: "tests/machinetest", by: "TestAppsStayAwayFromANodeThatKeepsFailing", edits: []edit{
+		{inMachine + "failback.go", "m.untilCalm(a); longer > max(wait, 0)", "m.untilCalm(a); false"},
+	}},
 	{name: "an app moves to a node that has missed an apply", pkg: "tests/machinetest", by: "TestNodeThatHasMissedAnApplyWaitsUntilItCatchesUp", edits: []edit{
 		{inMachine + "able.go", "case m.leavesToNewerSettings(a):", "case false:"},
 	}},

@@ -90,9 +90,12 @@ func compile(dir, pkg, program string, flags ...string) error {
 	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
 		return err
 	}
-	_, err = output(dir, "go", slices.Concat([]string{"build", "-buildvcs=false", "-trimpath", "-ldflags=-s -w", "-o", program}, flags, []string{pkg})...)
+	_, err = output(dir, "go", slices.Concat([]string{"build", "-buildvcs=false", "-trimpath", "-ldflags=-s -w " + forgiving, "-o", program}, flags, []string{pkg})...)
 	return err
 }
+
+// forgiving makes a node forget its failures at once. Many tests kill one node again and again, and wait until its apps are back.
+const forgiving = "-X github.com/regent/regent/internal/virtualtime.calm=1ms"
 
 // dependOn keeps "go test" from using a cached result after a change of the program. The cache
 // knows only the files and directories that the test itself has opened.

@@ -114,6 +114,7 @@ var examples = map[trouble.Kind]func(cluster){
 	trouble.NodeWaits:     func(c cluster) { c.Waiting = []string{"the specification to be stored"} },
 	trouble.RecordsBehind: func(c cluster) { c.Quorum.Behind = "it catches up" },
 	trouble.BadDisk:       func(c cluster) { c.n2.BadDisk = true },
+	trouble.NodeFlaps:     func(c cluster) { c.n2.Failures, c.n2.CalmAt = 2, 1 },
 	trouble.WardenFails:   func(c cluster) { c.n2.WardenFails = true },
 	trouble.LongLease:     func(c cluster) { c.n2.ShortLeaseMS, c.n2.LeaseReason = 500, "it has one witness" },
 	trouble.Versions:      func(c cluster) { c.n2.Version = "v2" },

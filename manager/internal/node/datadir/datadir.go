@@ -30,6 +30,8 @@ type Dir struct {
 	Lock  *os.File
 	State stateFile
 
+	WasStopped bool // the last process with this directory was told to stop
+
 	Memory  machine.Memory // the content of the state file when the node started
 	Journal *agent.Journal
 }
@@ -47,8 +49,9 @@ func Open(path, node string, log *slog.Logger) (*Dir, error) {
 	if err != nil {
 		return nil, fmt.Errorf("data directory: %w", err)
 	}
+	wasStopped := embedded.WasStopping(path) // first, because the lock replaces that note
 	lock, err := embedded.LockDir(path)
-	return &Dir{Path: path, Lock: lock, State: openState(path, node)}, err
+	return &Dir{Path: path, Lock: lock, WasStopped: wasStopped, State: openState(path, node)}, err
 }
 
 // LockID names the lock of the directory. A copy or a snapshot has another name. It is empty if the system can't tell.

@@ -30,7 +30,7 @@ ARCHS ?= amd64 arm64
 CGO   ?= 0
 # These suites break one machine again and again. Their program forgets a failure at once, so that its apps move back.
 FORGETS = -X github.com/regent/regent/internal/virtualtime.calm=1ms
-bench-units bench-copies chaos-pauses copies: FORGIVING = $(FORGETS)
+bench-units bench-copies chaos-pauses copies installation compose-5 compose-containerd: FORGIVING = $(FORGETS)
 recipes-%: FORGIVING = $(FORGETS)
 package: packer ## deb, rpm, tar.gz, a container image and their checksums, in bin/packages
 	rm -rf bin/packages && mkdir bin/packages

@@ -40,7 +40,7 @@ func fullBeat() machine.Heartbeat {
 			}}},
 			{App: "crashed", Crashes: machine.CrashReport{Last: status.Exit{Time: 1767366245123, Status: 1, Reason: "ended"}, Down: true, Restarts: 2}},
 			{App: "data", Data: appdata.Report{State: appdata.Unfit, Problem: "/srv/a is old", IsCopy: true, Lag: 2e9, Since: 3, Start: 4, Age: 5e9, Blank: 1}},
-			{App: "failed", Started: true, Type: policy.Permanent, Unable: status.StandingFailed, Retry: true, Error: "exit status 1: \"no\" <disk>", Fault: fault.CrashLoop, Epoch: 3},
+			{App: "failed", Started: true, Type: policy.Permanent, Unable: status.StandingFailed, Retry: true, Lacks: true, Error: "exit status 1: \"no\" <disk>", Fault: fault.CrashLoop, Epoch: 3},
 			{App: "frozen", Epoch: 5, Ending: true, Frozen: true, Survival: status.Survival{PauseMS: 1500, Killed: "has a mount", HeadStartMS: 3000, Yields: true}},
 			{App: "local", Started: true, Type: policy.Temporary, Running: true},
 			{App: "runs", Started: true, Type: policy.Temporary, Epoch: 8, Run: 7, Given: 6, Ending: true, Stuck: 4242, Began: 1767366245123, PID: 4241},

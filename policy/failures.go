@@ -12,9 +12,9 @@ type Failures struct {
 	BackAt Time `json:"back_at"` // from the last one
 }
 
-// Back returns the count after a failure, when the node begins its next session.
-func (f Failures) Back(now Time, calm time.Duration) Failures {
-	if !f.areRecent(now, calm) {
+// Back returns the count after a failure, when the node begins its next session. That may be long after the failure.
+func (f Failures) Back(failedAt, now Time, calm time.Duration) Failures {
+	if !f.areRecent(failedAt, calm) && !f.areRecent(now, calm) { // failedAt is from another node's clock
 		f.Count = 0
 	}
 	return Failures{Count: f.Count + 1, BackAt: now}

@@ -18,7 +18,7 @@ func (m *facts) failuresAt(now policy.Time) policy.Failures {
 	case m.cfg.WasStopped && m.lease.LatestSession() == "": // without a quorum, a node that stops can't close its session
 		return policy.Failures{}
 	case last.State.Over():
-		return last.Failures.Back(now, m.cfg.Calm)
+		return last.Failures.Back(last.Death.At, now, m.cfg.Calm)
 	}
 	return last.Failures
 }

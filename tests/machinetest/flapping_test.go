@@ -65,6 +65,16 @@ func TestAppsStayAwayFromANodeThatKeepsFailing(t *testing.T) {
 	}
 }
 
+func TestAFailureCountsEvenIfTheNodeReturnsLate(t *testing.T) {
+	c, n1 := flappingCluster(t, func(*policy.Spec) {})
+	n1.isKilledBriefly()
+	n1.kill()
+	c.run(policy.Calm)
+	n1.boot()
+	c.run(20 * time.Second)
+	c.wantFlapping("n2", true)
+}
+
 func TestOwnRulesDecideTheReturnToANodeThatKeepsFailing(t *testing.T) {
 	for name, change := range map[string]func(*policy.Spec){
 		"erlang":   func(s *policy.Spec) { s.Rules = policy.ErlangRules },

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -228,15 +229,15 @@ func TestAStoppedMemberLooksStopped(t *testing.T) {
 	g := bootPreviewed(t)
 	g.give(explain.Action{Verb: "stop", App: "db"})
 	d := g.status()
-	var got string
+	var got strings.Builder
 	for _, group := range explain.GroupRows(explain.Rows(d, time.Time{}), explain.ByState) {
-		got += group.Title + ":"
+		got.WriteString(group.Title + ":")
 		for _, r := range group.Rows {
-			got += fmt.Sprintf(" %s%v(%s)", r.Name, r.RunsOn(), r.Failover)
+			got.WriteString(fmt.Sprintf(" %s%v(%s)", r.Name, r.RunsOn(), r.Failover))
 		}
 	}
-	if want := `^Running: proxy\[n1@h\]\(next: n2@h within \d+ s\)Stopped: db\[\]\(\) git\[\]\(\) wiki\[\]\(\)$`; !regexp.MustCompile(want).MatchString(got) {
-		t.Errorf("the rows are %s", got)
+	if want := `^Running: proxy\[n1@h\]\(next: n2@h within \d+ s\)Stopped: db\[\]\(\) git\[\]\(\) wiki\[\]\(\)$`; !regexp.MustCompile(want).MatchString(got.String()) {
+		t.Errorf("the rows are %s", got.String())
 	}
 	if running, lost := d.FindNode("n1@h").Running, explain.IfLost(d, "n1@h"); len(running) != 1 || lost != "1 app would move" {
 		t.Errorf("n1 runs %v, and without it %s", running, lost)

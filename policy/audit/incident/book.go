@@ -35,6 +35,10 @@ type Book struct {
 	// asked its own node, one would end the incident that another keeps opening.
 	Seer node.Name `json:"seer,omitempty"`
 
+	// Alarm is the incident about two owners. It is not in Open, because no status shows it: whoever looks for its trouble
+	// there, as version 0.7.0 would, ends it at once.
+	Alarm Incident `json:"alarm,omitzero"`
+
 	Open   []Incident       `json:"open,omitempty"`
 	Ended  []Ending         `json:"ended,omitempty"`  // within flapTime
 	Closed []Closing        `json:"closed,omitempty"` // the last closedMax; version 0.7.0 drops them

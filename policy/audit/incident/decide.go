@@ -228,9 +228,6 @@ func (w *Watch) tell(b *Book, in *Incident, members []*sighting) {
 }
 
 func (w *Watch) isOver(in *Incident) bool {
-	if in.isAlarm() {
-		return w.now.Sub(in.Began.UTC()) >= alarmLife
-	}
 	wait := calm
 	if in.Flaps {
 		wait = flapCalm

@@ -25,6 +25,10 @@ func (w *Watch) tellFacts(b *Book) {
 	if alarms := b.takeFacts(hasType(audit.DoubleOwner)); len(alarms) > 0 {
 		w.raiseAlarm(b, alarms)
 	}
+	if b.Alarm.ID != "" && w.now.Sub(b.Alarm.Began.UTC()) >= alarmLife {
+		w.end(b, &b.Alarm)
+		b.Alarm = Incident{}
+	}
 	if gaps := b.takeFacts(hasType(notice.EventsLost)); len(gaps) > 0 {
 		w.warn(b, gaps)
 	}
@@ -59,14 +63,11 @@ func (w *Watch) warn(b *Book, facts []Fact) {
 
 // raiseAlarm opens the incident about two owners, or prolongs it.
 func (w *Watch) raiseAlarm(b *Book, alarms []Fact) {
-	i := slices.IndexFunc(b.Open, func(in Incident) bool { return in.isAlarm() })
-	if i < 0 {
-		i = len(b.Open)
-		b.Open = append(b.Open, Incident{
-			ID: w.factID(alarms[0]), Level: trouble.Critical, Lead: Key{Kind: twoOwners, App: alarms[0].App}, LeadText: alarms[0].Text,
-		})
+	in := &b.Alarm
+	if in.ID == "" {
+		first := alarms[0]
+		*in = Incident{ID: w.factID(first), Level: trouble.Critical, Lead: Key{Kind: twoOwners, App: first.App}, LeadText: first.Text}
 	}
-	in := &b.Open[i]
 	in.Began = policy.TimeOf(w.now)
 	in.Told++
 	b.post(w.factMessage(in, alarms))

@@ -259,6 +259,9 @@ func TestTwoOwnersAreSentAtOnce(t *testing.T) {
 	n.lasts(troubled.Well(), time.Second)
 	alarm := n.got("critical double_owner")[0]
 	says(t, alarm, "regent verify")
+	if len(n.book.Open) > 0 {
+		t.Errorf("version 0.7.0 would say that these are over: %+v", n.book.Open)
+	}
 
 	n.lasts(troubled.Well(), 10*time.Minute)
 	n.book.Note(audit.Event{Type: audit.DoubleOwner, App: "web"})

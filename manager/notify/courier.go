@@ -56,9 +56,15 @@ func (c *courier) refusal() string {
 }
 
 // keepPause obeys a pause that the receiver has asked of another process. The cursor must be new.
+// That attempt counts as one of this process, because the other one may have ended, and its refusal with it.
 func (c *courier) keepPause(cursor notice.Cursor) {
-	if cursor.PauseMS > 0 {
-		c.quietUntil = time.Now().Add(min(time.Duration(cursor.PauseMS)*time.Millisecond, notice.PauseMax))
+	if cursor.PauseMS <= 0 {
+		return
+	}
+	pause := min(time.Duration(cursor.PauseMS)*time.Millisecond, notice.PauseMax)
+	c.quietUntil = time.Now().Add(pause)
+	if c.refusal() == "" { // an own error says more
+		c.noteFailure(retryAfter(pause))
 	}
 }
 

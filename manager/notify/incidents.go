@@ -108,11 +108,11 @@ func (s *incidentSender) learn(b incident.Book, rev policy.Revision) {
 	case b.Done != s.book.Done:
 		s.read = b.Done
 	}
-	if s.book == nil || b.Cursor != s.book.Cursor {
-		s.keepPause(b.Cursor)
-	}
 	if s.book != nil && b.Messages != s.book.Messages {
 		s.noteProgress()
+	}
+	if s.book == nil || b.Cursor != s.book.Cursor { // after the progress, because the pause is about the next message
+		s.keepPause(b.Cursor)
 	}
 	if rev != s.rev || s.book == nil {
 		s.seenAt = time.Now()

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/policy/audit/incident"
 	"github.com/regent/regent/policy/audit/notice"
 	"github.com/regent/regent/policy/trouble"
 	"github.com/regent/regent/tests/kit/bubble"
@@ -55,6 +56,21 @@ func TestNothingIsSentDuringRetryAfter(t *testing.T) {
 			t.Errorf("posts at %v", posts)
 		}
 	})
+}
+
+func TestALongPauseFailsTheCheckAfterARestart(t *testing.T) {
+	for pause, fails := range map[time.Duration]bool{0: false, time.Minute: false, time.Hour: true} {
+		s := &incidentSender{courier: newCourier(Options{Logger: slog.New(slog.DiscardHandler)})}
+		book := incident.Book{Cursor: notice.Cursor{PauseMS: pause.Milliseconds()}}
+		s.learn(book, 1)
+		if got := s.refusal(); (got != "") != fails {
+			t.Errorf("after a pause of %v the refusal is %q", pause, got)
+		}
+		s.learn(incident.Book{Messages: 1}, 2)
+		if got := s.refusal(); got != "" {
+			t.Errorf("after a delivery the refusal is %q", got)
+		}
+	}
 }
 
 func TestNtfyGetsTheTextWithAPriorityAndTheLogin(t *testing.T) {

@@ -64,8 +64,8 @@ func startedWith(d *status.Document, a *status.App) []policy.App {
 	})
 }
 
-// isCrashing reports whether the app may change its state and its node each second.
-func isCrashing(a *status.App) bool { return a.Restarts > 0 || a.State == status.AppBackoff }
+// isCrashing reports whether the app may change its state and its node each second. One restart does not show that.
+func isCrashing(a *status.App) bool { return a.Restarts > 1 || a.State == status.AppBackoff }
 
 // crashesInGroup is like isCrashing, but also counts the members that take the app with them when they move.
 func crashesInGroup(d *status.Document, a *status.App) bool {

@@ -225,6 +225,20 @@ func TestAStopPromisesTheSameWhileItsAppKeepsCrashing(t *testing.T) {
 	}
 }
 
+func TestADrainPromisesTheSameAfterOneRestart(t *testing.T) {
+	g := bootPreviewed(t)
+	drain := explain.Action{Verb: "drain", Node: "n1@h"}
+	before := explain.PreviewOf(g.status(), drain)
+	g.node("n1").crash("git", false)
+	g.run(10 * time.Second)
+	if restarts := g.status().FindApp("git").Restarts; restarts != 1 {
+		t.Fatalf("git has %d restarts", restarts)
+	}
+	if after := explain.PreviewOf(g.status(), drain); after.Promise() != before.Promise() {
+		t.Errorf("the promise was %q, and is %q", before.Promise(), after.Promise())
+	}
+}
+
 func TestAStoppedMemberLooksStopped(t *testing.T) {
 	g := bootPreviewed(t)
 	g.give(explain.Action{Verb: "stop", App: "db"})

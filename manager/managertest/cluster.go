@@ -200,7 +200,7 @@ func (c *Cluster) isSeenElsewhere(app manager.App, on manager.NodeName) bool {
 func (m *member) isUp() bool { return m != nil && !m.cut.Load() && m.ended.Err() == nil }
 
 // Kill ends a node like kill -9: the others need not wait for its lease. The contexts of its apps end with
-// manager.ErrFenced, and PrepStop, HandOver and Stop are not called.
+// manager.ErrFenced, and PrepStop, HandOver and Stop are not called. Its apps move back after any number of kills.
 func (c *Cluster) Kill(name manager.NodeName) {
 	c.t.Helper()
 	m := c.member(name)
@@ -217,6 +217,7 @@ func (c *Cluster) Kill(name manager.NodeName) {
 
 // CutOff cuts a node's network. The node kills its apps before its lease ends, and then they fail over. That takes
 // 3 s, or the lease of Options.Config. Connections that the apps have made themselves stay up.
+// After a second cut, the node's apps stay away from it for ten minutes, unless they have the key failback.
 func (c *Cluster) CutOff(name manager.NodeName) { c.t.Helper(); c.member(name).setCut(true) }
 
 // Revive undoes Kill and CutOff. A node that has ended starts again, with its old data directory.

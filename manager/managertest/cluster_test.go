@@ -17,6 +17,7 @@ import (
 	"github.com/regent/regent/bus/proc"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/manager/managertest"
+	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/kit/promise"
 	"github.com/regent/regent/tests/kit/wait"
 )
@@ -93,6 +94,26 @@ distributed: [{app: web, timeout: 0s, nodes: [n1@a.invalid, n2@b.invalid]}]`)
 		t.Fatal(err)
 	}
 	expect("stopped on n1@a.invalid", "takeover on n2@b.invalid")
+}
+
+// These nodes have the real time for which a failure counts, unlike the programs that the tests build.
+func TestAppStaysAwayFromANodeThatKeepsFailing(t *testing.T) {
+	t.Parallel()
+	c, _ := start(t, "lease: 6s\ndistributed: [{app: web, timeout: 0s, nodes: [n1@h, n2@h]}]")
+	for range 2 {
+		c.Await("web", "n1@h")
+		c.CutOff("n1@h")
+		c.Await("web", "n2@h")
+		c.Revive("n1@h")
+	}
+	wait.For(t, "web waits until n1 has been calm", func() bool {
+		d, err := c.Node("n2@h").Status(t.Context())
+		if err != nil {
+			return false
+		}
+		web := d.FindApp("web")
+		return web.Node == "n2@h" && web.Failback != nil && web.Failback.Setting == status.WaitsForCalm
+	})
 }
 
 func TestCutOffAndRevive(t *testing.T) {

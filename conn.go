@@ -39,11 +39,18 @@ func (c *Cluster) connectLikeConn() (*nats.Conn, error) {
 		return nil, err
 	}
 	o := c.Conn.Opts
-	o.ConnectedCB, o.ReconnectedCB, o.ClosedCB = nil, nil, nil
-	o.DisconnectedErrCB, o.ReconnectErrCB, o.AsyncErrorCB = nil, nil, nil
-	o.DiscoveredServersCB, o.LameDuckModeHandler = nil, nil
+	o.ConnectedCB = nil
+	o.ReconnectedCB = nil
+	o.ClosedCB = nil
+	o.DisconnectedErrCB = nil
+	o.ReconnectErrCB = nil
+	o.AsyncErrorCB = nil
+	o.DiscoveredServersCB = nil
+	o.LameDuckModeHandler = nil
 	o.DisconnectedCB = nil
-	o.AllowReconnect, o.RetryOnFailedConnect, o.IgnoreAuthErrorAbort = true, true, true
+	o.AllowReconnect = true
+	o.RetryOnFailedConnect = true
+	o.IgnoreAuthErrorAbort = true
 	o.MaxReconnect = -1
 	nc, err := o.Connect()
 	if err != nil {

@@ -360,7 +360,9 @@ func repeatsStop(d *status.Document, a *status.App) bool {
 func appRow(a *status.App) []string {
 	owner, timeout, nodes := string(a.Node), "infinity", nodesColumn(a)
 	if a.Singleton {
-		timeout, nodes = "", a.RunBy()+", "+status.Counted(max(len(a.Nodes)-1, 0), "standby")
+		standbys := max(len(a.Nodes)-1, 0)
+		nodes = a.RunBy() + ", " + status.Counted(standbys, "standby")
+		timeout = ""
 	} else if a.Local() {
 		owner, timeout, nodes = status.Join(a.RunningOn, " "), "", "local"
 	} else if a.TimeoutMS != nil {

@@ -78,7 +78,8 @@ func (o Options) Run(ctx context.Context, nc *nats.Conn, name string, fn func(ct
 	if err := cmp.Or(badConfig, badCluster); err != nil {
 		return fmt.Errorf("singleton: %w", err)
 	}
-	config.Command, config.Priority = candidate.InGo, o.Priority
+	config.Command = candidate.InGo
+	config.Priority = o.Priority
 	log := cmp.Or(o.Logger, slog.Default())
 	function.WarnOfClose(nc, log, "end the singleton "+name+" in this process")
 	c := campaign.Options{Config: config, Conn: nc, Store: kv.Options{Cluster: string(cluster), Recreate: true}, Note: function.NotesTo(log)}

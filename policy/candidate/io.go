@@ -42,7 +42,8 @@ func (c *Config) Warning() time.Duration { return max(c.Lease.Fence()/4, c.Grace
 func (c *Config) SetGrace(grace time.Duration) {
 	c.Grace = grace
 	rest := policy.NewLease(c.usefulLease(), 0)
-	c.Lease.Renew, c.Lease.Request = rest.Renew, rest.Request
+	c.Lease.Renew = rest.Renew
+	c.Lease.Request = rest.Request
 }
 
 // usefulLease returns the lease that would leave as much time before the Warning, if there were no Grace.

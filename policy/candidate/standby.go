@@ -88,7 +88,9 @@ func (m *Machine) ownProgram(epoch policy.Epoch) ownProgram {
 	if m.Replica == nil {
 		return p
 	}
-	p.Replica, p.Self, p.Schedule = m.Replica.id, m.Replica.self, m.Schedule
+	p.Replica = m.Replica.id
+	p.Self = m.Replica.self
+	p.Schedule = m.Schedule
 	if old := m.view.Record; old != nil {
 		p.Last = old.program().Last
 	}

@@ -41,7 +41,8 @@ func NewJob(s policy.Schedule, r *job.Record, shouldRun bool, now policy.Time) *
 	j := &Job{Schedule: s, Run: r.Run, Results: r.Results, LastSuccess: r.LastSuccess}
 	if shouldRun {
 		j.Next, j.Trouble = r.Next, r.Trouble
-		j.Overdue, j.ClockAhead = r.Next != 0 && now > r.Next.Add(job.Grace), r.Due > now.Add(job.Grace)
+		j.Overdue = r.Next != 0 && now > r.Next.Add(job.Grace)
+		j.ClockAhead = r.Due > now.Add(job.Grace)
 	}
 	return j
 }

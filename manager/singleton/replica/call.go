@@ -23,7 +23,8 @@ import (
 func (r *Replica) serve(ctx context.Context, f Function, t *function.Tenure) candidate.Ended {
 	s := r.start(f, t)
 	if t.From != "" {
-		s.StartType, s.From = policy.StartFailover, t.From
+		s.StartType = policy.StartFailover
+		s.From = t.From
 	}
 	end := r.call(ctx, f, t, s)
 	if end.cause != nil {

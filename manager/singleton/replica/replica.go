@@ -139,7 +139,9 @@ func (r *Replica) campaign(ctx context.Context, f Function, guard *function.Guar
 	if err != nil {
 		return err
 	}
-	config.Self, config.Command, config.Replica = r.node, candidate.InGo, r.known
+	config.Self = r.node
+	config.Command = candidate.InGo
+	config.Replica = r.known
 	config.SetGrace(r.timing.Grace)
 	body := func(t *function.Tenure) candidate.Ended { return r.serve(ctx, f, t) }
 	if f.IsJob {

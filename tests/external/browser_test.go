@@ -168,6 +168,12 @@ func (b *browser) picture(name string, height int64) {
 	if *rewrite {
 		width := eval[int64](b, `innerWidth`)
 		b.do("resize", fmt.Sprint(width), fmt.Sprint(height))
+		// The page lets the browser skip rows outside its window. During a screenshot, it may also skip rows inside.
+		eval[bool](b, `(sheet => {
+			sheet.replaceSync("tr { content-visibility: visible !important }");
+			document.adoptedStyleSheets = [sheet];
+			return true;
+		})(new CSSStyleSheet())`)
 		b.screenshot(path)
 	} else if _, err := os.Stat(path); err != nil {
 		b.t.Errorf("%v. Run: make pictures", err)

@@ -28,7 +28,7 @@ apps:
   billing: {command: [billing], nodes: [regent@b, regent@c]}
   mailer: {command: [mailer], nodes: [regent@c, [regent@a, regent@b]]}
   backup: {command: [backup], schedule: "30 2 * * *", nodes: all}
-`+rig.LongLease+addresses.YAML())
+`+addresses.YAML()) // with the default lease, because the picture shows how long a failover takes
 	clients := map[string]string{}
 	for name, a := range addresses {
 		clients[name] = a.Client
@@ -43,5 +43,5 @@ apps:
 	b.open(link)
 	b.sees("#strip", "^All is well")
 	b.sees("#a-web", "next: regent@b")
-	b.picture("apps", 580) // the browser paints only the rows in its window
+	b.picture("apps", 580)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/regent/regent/manager/internal/resource/unit"
 	"github.com/regent/regent/manager/internal/resource/unitnote"
 	"github.com/regent/regent/policy/appdata/leaving"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // UnitRestart returns the setting Restart in the files of the unit, or "".
@@ -24,8 +25,8 @@ func WriteNote(name string, n leaving.Note) error { return unitnote.Write(name, 
 // MarkReleased notes that a person has released the unit, and knows that it stays blocked here.
 func MarkReleased(name string) error { return unitnote.MarkReleased(name) }
 
-// UnitMountWarning names the disks that the start of a unit mounts. It is empty if there are none, or if systemd does not tell.
-func UnitMountWarning(name string) string {
+// UnitMountWarning names the disks that the start of a unit mounts. It has no Text if there are none, or if systemd does not tell.
+func UnitMountWarning(name string) trouble.Trouble {
 	warning, _ := unit.MountWarning(context.Background(), name, systemd.AnswerMax)
 	return warning
 }

@@ -26,6 +26,25 @@ func TestKillsNeverCrowdTroubleOut(t *testing.T) {
 	}
 }
 
+func TestARemarkKeepsCauseAndAdviceApart(t *testing.T) {
+	full := trouble.Trouble{Kind: trouble.DiskFull, App: "db", Text: "the disk on /srv/Dr. No is full", Advice: "Delete files. Or grow the disk"}
+	sent := status.RemarkOf(full, 1)
+	if got := sent.Trouble(); got != full {
+		t.Errorf("got %+v, want %+v", got, full)
+	}
+	if want := "the disk on /srv/Dr. No is full. Delete files. Or grow the disk"; sent.Text != want {
+		t.Errorf("a reader that knows only the text gets %q, want %q", sent.Text, want)
+	}
+	old := status.Remark{Kind: trouble.DiskFull, App: "db", Text: "the disk is full. Delete files"}
+	if got := old.Trouble(); got.Text != "the disk is full" || got.Advice != "Delete files" || got.App != "db" {
+		t.Errorf("a remark without the field advice: %+v", got)
+	}
+	full.Text = ""
+	if left := (status.Remarks{sent}).With(status.RemarkOf(full, 2)); len(left) > 0 {
+		t.Errorf("an advice without a text does not withdraw the remark: %+v", left)
+	}
+}
+
 func TestOnlyPresentTroubleFailsTheCheck(t *testing.T) {
 	for kind, want := range map[trouble.Kind][]string{trouble.Mount: {"db on n@a, n@b: cause. Advice"}, "newer": {"db on n@a, n@b: cause. Advice"}, trouble.Killed: nil, trouble.Stopped: nil} {
 		said := status.Remarks{{App: "db", Kind: kind, Text: "cause. Advice"}}

@@ -56,8 +56,7 @@ func copyTrouble(d *status.Document, a *status.App, c status.Candidate) (t troub
 	switch {
 	case !a.IsCopied(), d.FindNode(c.Node).State != status.NodeUp:
 	case r.Failure == appdata.NoRsync:
-		t.Kind = trouble.NoRsync
-		t.Text, t.Advice, _ = strings.Cut(fmt.Sprintf("%s can't copy the data: %s", c.Node, r.Error), ". ")
+		t = trouble.Quoting(trouble.NoRsync, fmt.Sprintf("%s can't copy the data: %s", c.Node, r.Error))
 	case r.Failure == appdata.Full:
 		t.Kind, t.Text = trouble.StandbyFull, fmt.Sprintf("%s is full: %s", c.Node, r.Error)
 		t.Advice = "Free some space there. The node tries again by itself"

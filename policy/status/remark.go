@@ -21,23 +21,15 @@ type Remark struct {
 
 // RemarkOf returns the remark for a trouble. A trouble without a text gives a remark that withdraws the earlier one.
 func RemarkOf(t trouble.Trouble, now policy.Time) Remark {
-	r := Remark{App: t.App, Kind: t.Kind, Text: t.Text, Time: now}
-	if t.Text != "" && t.Advice != "" {
-		r.Text = t.Sentence()
-		r.Advice = t.Advice
-	}
-	return r
+	return Remark{App: t.App, Kind: t.Kind, Text: t.Sentence(), Advice: t.Advice, Time: now}
 }
 
-// Trouble is the inverse of RemarkOf. Without Advice, the text is that of an error.
+// Trouble is the inverse of RemarkOf. Without Advice, the text is that of an error. Version 0.7.0 sends most remarks so.
 func (r Remark) Trouble() trouble.Trouble {
-	t := trouble.Quoting(r.Kind, r.Text)
 	if cause, ok := strings.CutSuffix(r.Text, ". "+r.Advice); ok && r.Advice != "" {
-		t.Text = cause
-		t.Advice = r.Advice
+		return trouble.Trouble{Kind: r.Kind, App: r.App, Text: cause, Advice: r.Advice}
 	}
-	t.App = r.App
-	return t
+	return trouble.Quoting(r.Kind, r.Text).About(r.App)
 }
 
 // IsTrouble reports whether the remark describes the present. The others describe a past event.

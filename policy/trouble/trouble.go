@@ -46,7 +46,8 @@ type Trouble struct {
 	Implied bool `json:"-"` // another trouble of the list says it too, so a view with little room leaves it out
 }
 
-// Quoting returns a trouble with the text of an error. Such a text has the way out after its first full stop.
+// Quoting returns a trouble with the text of an error that another node has sent. Such a text has the way out after its
+// first full stop. Code that writes the words itself sets Text and Advice instead.
 func Quoting(kind Kind, text string) Trouble {
 	cause, advice, _ := strings.Cut(OneLine(text), ". ")
 	return Trouble{Kind: kind, Text: cause, Advice: advice}
@@ -58,8 +59,13 @@ func (t Trouble) About(app policy.App) Trouble {
 	return t
 }
 
-// Sentence says what is wrong, and what to do.
-func (t Trouble) Sentence() string { return t.Text + ". " + t.Advice }
+// Sentence says what is wrong, and what to do. It is empty if nothing is wrong.
+func (t Trouble) Sentence() string {
+	if t.Text == "" || t.Advice == "" {
+		return t.Text
+	}
+	return t.Text + ". " + t.Advice
+}
 
 // Subject names the app, or all members of its group that have this trouble.
 func (t Trouble) Subject() string { return cmp.Or(t.Members, string(t.App)) }

@@ -34,6 +34,8 @@ type Findings struct {
 	Stranded []string // the directories with proven state
 	Alarms   []string // what would do harm in a recovery or after a failover; they fail the check
 	Notes    []string // what only "regent apply" says
+
+	hostBound trouble.Trouble // the entry of Empty that Judge has made
 }
 
 // remarkMax is how many bytes of a remark reach the other nodes.
@@ -46,7 +48,7 @@ func (f Findings) Remark() (t trouble.Trouble) {
 	case q.IsProven(), len(q.Places) > 0 && len(f.Empty) == 0:
 		t = trouble.Trouble{Text: q.Cause(), Advice: q.Cure()}
 	case len(f.Empty) > 0:
-		t = trouble.Quoting(trouble.Storage, f.Empty[0])
+		t = f.hostBound
 	}
 	if len(t.Sentence()) > remarkMax {
 		t.Advice = q.rivalsHint() + "To see what to do, run: regent apply --dry-run"
@@ -101,15 +103,20 @@ func Judge(a App) (f Findings) {
 	}
 	switch {
 	case isSure && own >= 0:
-		f.Empty = append(f.Empty, traps[own].text)
+		f.hostBound = trouble.Trouble{Text: traps[own].text}
 		traps = slices.Delete(traps, own, own+1)
 	case isSure:
-		f.Empty = append(f.Empty, fmt.Sprintf("its data %q belongs to the Erlang node %s, so it would not load on a host with another name. "+
-			"Write that whole name into the app's command, variables or vm.args, as in -sname %[2]s, or set hostname in a Compose file. "+
-			"If the app no longer uses that directory, move it out of the data. See docs/erlang.md", dir, name))
+		f.hostBound = trouble.Trouble{
+			Text: fmt.Sprintf("its data %q belongs to the Erlang node %s, so it would not load on a host with another name", dir, name),
+			Advice: fmt.Sprintf("Write that whole name into the app's command, variables or vm.args, as in -sname %s, or set hostname in a Compose file. "+
+				"If the app no longer uses that directory, move it out of the data. See docs/erlang.md", name),
+		}
 	case dir != "" && own < 0:
 		f.Notes = append(f.Notes, fmt.Sprintf("its data %q has the name of this machine. "+
 			"If the app takes that name from the machine, it starts empty on another one, so set a fixed name in its settings", dir))
+	}
+	if isSure {
+		f.Empty = []string{f.hostBound.Sentence()}
 	}
 	for _, t := range traps {
 		if t.isAlarm {

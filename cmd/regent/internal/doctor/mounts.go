@@ -2,7 +2,6 @@ package doctor
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/regent/regent/manager/local"
 	"github.com/regent/regent/policy/config"
@@ -15,10 +14,9 @@ func Mounts(c *config.Config, known []Check) (checks []Check) {
 		if app.Unit == "" || app.Compose != "" {
 			continue
 		}
-		text := local.UnitMountWarning(app.Unit)
-		cause, fix, _ := strings.Cut(status.OneLine(text), ". ")
-		found := failed("mounts", fix, "app %s: %s", app.Name, cause)
-		if text != "" && !slices.ContainsFunc(known, func(k Check) bool { return k.Detail == found.Detail }) {
+		t := local.UnitMountWarning(app.Unit)
+		found := failed("mounts", t.Advice, "app %s: %s", app.Name, status.OneLine(t.Text))
+		if t.Text != "" && !slices.ContainsFunc(known, func(k Check) bool { return k.Detail == found.Detail }) {
 			checks = append(checks, found)
 		}
 	}

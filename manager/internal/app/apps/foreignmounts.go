@@ -19,7 +19,7 @@ import (
 // count too, because a reload leaves such an app out.
 func (r *Reloader) watchForeignMounts(ctx context.Context) {
 	var lookout mount.Lookout
-	var named map[policy.App]string
+	var named map[policy.App]trouble.Trouble
 	var used, files *config.Config
 	var disks map[policy.App][]config.Mount
 	for ; ctx.Err() == nil; async.ReceiveWithin(ctx, r.planned, time.Second) {
@@ -27,9 +27,9 @@ func (r *Reloader) watchForeignMounts(ctx context.Context) {
 			used, files, disks = nowUsed, nowFiles, r.disksIn(nowFiles, nowUsed)
 		}
 		found := lookout.Foreign(disks)
-		for _, apps := range []map[policy.App]string{named, found} {
+		for _, apps := range []map[policy.App]trouble.Trouble{named, found} {
 			for app := range apps {
-				r.Runners.Remark(trouble.Trouble{App: app, Kind: trouble.ForeignMount, Text: found[app]})
+				r.Runners.Remark(trouble.Trouble{App: app, Kind: trouble.ForeignMount, Text: found[app].Text, Advice: found[app].Advice})
 			}
 		}
 		named = found

@@ -18,7 +18,7 @@ func (r *Reloader) WatchNetworks(ctx context.Context) {
 	defer async.Start(ctx, func(ctx context.Context) {
 		floatingip.Watch(ctx, configs, func(app policy.App, f floatingip.Finding) {
 			r.Agent.Post(machine.ReachProbed{App: app, ReachFinding: f.ReachFinding})
-			r.Agent.Post(machine.Remarked{App: app, Kind: trouble.SecondHolder, Text: f.SecondHolder})
+			r.Agent.Post(machine.Remarked{App: app, Kind: trouble.SecondHolder, Text: f.SecondHolder, Advice: floatingip.IfSecondHolder})
 		}, r.Runners.Log)
 	})()
 	var told *config.Config

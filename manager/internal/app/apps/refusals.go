@@ -80,7 +80,7 @@ func (r *Reloader) refusalOfUnit(files *config.Config, a config.App) string {
 	if unit.HasLostItsWork(a.Unit) {
 		return a.Unit + " is active, but has no process and no ExecStop, so nothing would end its work, as after su. End that work, and run: systemctl stop " + a.Unit
 	}
-	return local.UnitMountWarning(a.Unit)
+	return local.UnitMountWarning(a.Unit).Sentence()
 }
 
 // lookForEscape fails the check if the app runs although its work can outlive it. A boot and a reload refuse none. It may hang.

@@ -151,7 +151,7 @@ func (r *Reloader) judgeStorage(app workload.Definition, traces workload.Traces)
 		if err != nil {
 			return storageVerdict{}, errors.Is(err, fs.ErrNotExist) && r.watchedOf(app.Name) == nil // a file may have left with the app's disk
 		}
-		gaps = storageVerdict{remark: trouble.Trouble{Text: found.Remark()}, stranded: found.Stranded()}
+		gaps = storageVerdict{remark: found.Remark(), stranded: found.Stranded()}
 	}
 	found, ok := r.trapsOf(app, traces)
 	return storageVerdict{

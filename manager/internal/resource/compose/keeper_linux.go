@@ -128,7 +128,8 @@ func (k *keeping) round(ctx context.Context) {
 	var err error
 	k.loose = looseContainers()
 	k.seen, err = k.look(ctx, k.seen)
-	k.Remark(trouble.Trouble{Kind: trouble.Container, Text: k.trouble(err)})
+	text, advice := k.trouble(err)
+	k.Remark(trouble.Trouble{Kind: trouble.Container, Text: text, Advice: advice})
 	if err == nil {
 		k.unsure = k.seen.runsWithoutRegent()
 		err = k.take(ctx, k.Keeper, k.seen)
@@ -146,20 +147,20 @@ func (k *keeping) round(ctx context.Context) {
 }
 
 // trouble says what is wrong with the running app, although none of its containers has ended.
-func (k *keeping) trouble(daemon error) string {
+func (k *keeping) trouble(daemon error) (text, advice string) {
 	if k.cgroup("").Empty() {
-		return ""
+		return "", ""
 	} else if daemon != nil {
-		return daemon.Error()
+		return daemon.Error(), ""
 	}
 	for _, c := range k.seen.where(k.runs) {
 		if c.State.Status == "paused" {
-			return fmt.Sprintf("the container %s is paused. Run: docker unpause %[1]s", c.Name)
+			return fmt.Sprintf("the container %s is paused", c.Name), "Run: docker unpause " + c.Name
 		} else if c.State.Health.Status == "unhealthy" {
-			return fmt.Sprintf("the container %s fails its healthcheck. Run: docker inspect %[1]s", c.Name)
+			return fmt.Sprintf("the container %s fails its healthcheck", c.Name), "Run: docker inspect " + c.Name
 		}
 	}
-	return ""
+	return "", ""
 }
 
 // take installs the gate, and leaves the strays stopped and without a restart policy. It does not touch a project that
@@ -203,7 +204,7 @@ func (s sight) stopStrays(ctx context.Context, k Keeper) (err error) {
 	if len(running) == 0 {
 		return err
 	}
-	k.Remark(trouble.Trouble{Kind: trouble.Adopting, Text: "its containers are stopping. They were started without regent"})
+	k.Remark(trouble.Trouble{Kind: trouble.Adopting, Text: "its containers are stopping", Advice: "They were started without regent"})
 	k.Log.Warn("containers of the project run without regent: the node stops them. If the app runs too, they are a second instance")
 	stopErr := InStopOrder(running, func(c Container) error {
 		grace := k.App.Stop.Timeout

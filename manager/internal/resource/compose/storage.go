@@ -15,6 +15,7 @@ import (
 	"github.com/regent/regent/policy/appdata/trap"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // backing is what is behind a named volume. The files and the daemon describe it in the same way.
@@ -307,13 +308,16 @@ func line(key string, old, added []config.Storage) []string {
 func (g Gaps) Stranded() []string { return g.stranded }
 
 // Text names the gaps and the way out. It is empty if there are none.
-func (g Gaps) Text() string {
+func (g Gaps) Text() string { return g.trouble().Sentence() }
+
+func (g Gaps) trouble() trouble.Trouble {
 	if len(g.unnamed) > 0 {
-		return g.cause(3) + ". List what may be lost in disposable. " + g.copiesAdvice() + "To keep the rest, give the app: " + strings.Join(g.lines, " and ")
+		advice := "List what may be lost in disposable. " + g.copiesAdvice() + "To keep the rest, give the app: " + strings.Join(g.lines, " and ")
+		return trouble.Trouble{Text: g.cause(3), Advice: advice}
 	} else if len(g.unknown) > 0 {
-		return g.cause(len(g.unknown)) + ". Correct or remove that"
+		return trouble.Trouble{Text: g.cause(len(g.unknown)), Advice: "Correct or remove that"}
 	}
-	return ""
+	return trouble.Trouble{}
 }
 
 func (g Gaps) copiesAdvice() string {
@@ -330,11 +334,11 @@ func (g Gaps) copiesAdvice() string {
 const remarkMax = 512
 
 // Remark is like Text, but never has a line that a heartbeat would cut short.
-func (g Gaps) Remark() string {
-	if text := g.Text(); len(text) <= remarkMax {
-		return text
+func (g Gaps) Remark() trouble.Trouble {
+	if t := g.trouble(); len(t.Sentence()) <= remarkMax {
+		return t
 	}
-	return g.cause(1) + ". To see what to write, run: regent apply --dry-run"
+	return trouble.Trouble{Text: g.cause(1), Advice: "To see what to write, run: regent apply --dry-run"}
 }
 
 func (g Gaps) cause(namesMax int) string {

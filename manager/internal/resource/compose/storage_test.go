@@ -112,7 +112,7 @@ func TestARemarkNeverHasHalfALine(t *testing.T) {
 	for i := range 40 {
 		sources = append(sources, fmt.Sprint("/opt/mail/data/conf/service", i))
 		g := declare(t, "").gaps(storesOf(t, sources...), lookAtExample)
-		if r := g.Remark(); len(r) > remarkMax || r != g.Text() && (i < 5 || !strings.HasSuffix(r, "regent apply --dry-run")) {
+		if r := g.Remark().Sentence(); len(r) > remarkMax || r != g.Text() && (i < 5 || !strings.HasSuffix(r, "regent apply --dry-run")) {
 			t.Fatalf("with %d mounts: %s", i+1, r)
 		}
 	}

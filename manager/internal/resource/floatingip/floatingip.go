@@ -21,6 +21,9 @@ type Finding struct {
 	SecondHolder string // names another machine that answers for an address which this node holds
 }
 
+// IfSecondHolder is the advice for a Finding with a SecondHolder.
+const IfSecondHolder = "Remove the address there"
+
 // Holder takes the addresses before each instance, and removes them after it.
 type Holder struct {
 	IPs      []config.FloatingIP

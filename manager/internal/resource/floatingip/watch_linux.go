@@ -147,7 +147,7 @@ func (w *watcher) tell(again bool) {
 		f, complete := w.finding(app.FloatingIPs)
 		if old, told := w.told[app.Name]; complete && (again || !told || f != old) {
 			if f.SecondHolder != old.SecondHolder && f.SecondHolder != "" {
-				w.log.Warn("the floating address has a second holder", "app", app.Name, "err", f.SecondHolder)
+				w.log.Warn("the floating address has a second holder", "app", app.Name, "err", f.SecondHolder+". "+IfSecondHolder)
 			}
 			w.told[app.Name] = f
 			w.report(app.Name, f)
@@ -205,6 +205,6 @@ func (a *watched) addTo(f *Finding) {
 		f.Why, f.Certain = explain(a.FloatingIP, why).Error(), true
 	}
 	if other, ok := p.rivalFor(a.Address.Addr()); ok {
-		f.SecondHolder = fmt.Sprintf("floating_ip %v has a second holder: %v also answers for it on %s. Remove the address there", a.Address.Addr(), other, name)
+		f.SecondHolder = fmt.Sprintf("floating_ip %v has a second holder: %v also answers for it on %s", a.Address.Addr(), other, name)
 	}
 }

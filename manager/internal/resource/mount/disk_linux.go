@@ -193,9 +193,9 @@ func (d *disk) lack() string {
 	const nearlyNothing = 16 << 20 // bytes. Writes fail before the last block is used
 	switch block := uint64(st.Bsize); {
 	case st.Bavail*block < min(nearlyNothing, st.Blocks*block/100):
-		return fmt.Sprintf("the disk on %s is full. Delete files, or grow the disk", d.Path)
+		return fmt.Sprintf("the disk on %s is full", d.Path)
 	case st.Files > 0 && st.Ffree == 0:
-		return fmt.Sprintf("the disk on %s is full: it has no free inode. Delete files, or grow the disk", d.Path)
+		return fmt.Sprintf("the disk on %s is full: it has no free inode", d.Path)
 	}
 	return ""
 }

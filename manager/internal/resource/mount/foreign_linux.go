@@ -15,6 +15,7 @@ import (
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // Lookout finds disks that the kernel of this machine holds for somebody other than regent. The zero value is ready.
@@ -53,7 +54,7 @@ func ask[T any](all map[string]*question[T], key string, after time.Time, find f
 const searchEvery = 10 * time.Second
 
 // Foreign returns a text for each app with such a disk.
-func (l *Lookout) Foreign(disks map[policy.App][]config.Mount) map[policy.App]string {
+func (l *Lookout) Foreign(disks map[policy.App][]config.Mount) map[policy.App]trouble.Trouble {
 	if len(disks) == 0 {
 		return nil
 	}
@@ -64,7 +65,7 @@ func (l *Lookout) Foreign(disks map[policy.App][]config.Mount) map[policy.App]st
 		l.table, l.searched = table, time.Now()
 	}
 	before := records(anyRecord) // before the table, or the mount of a helper that ends meanwhile would have no record
-	found, table := map[policy.App]string{}, self().mounts()
+	found, table := map[policy.App]trouble.Trouble{}, self().mounts()
 	for app, mounts := range disks {
 		// An exclusive open could make the mount of the app's own helper fail.
 		mayOpen := !slices.ContainsFunc(before, func(r record) bool { return r.App == app && r.Failure == "" })
@@ -74,7 +75,10 @@ func (l *Lookout) Foreign(disks map[policy.App][]config.Mount) map[policy.App]st
 				continue
 			}
 			if use := v.use(table, mayOpen); use != "" && !l.isBare(v) && !v.isAmong(records(anyRecord)) { // a helper may have begun meanwhile
-				found[app] = fmt.Sprintf("%s is %s, but not by regent, so no node mounts that disk. %s, or correct mount.device and run: regent apply FILE", m.Device, use, cureFor(use))
+				found[app] = trouble.Trouble{
+					Text:   fmt.Sprintf("%s is %s, but not by regent, so no node mounts that disk", m.Device, use),
+					Advice: cureFor(use) + ", or correct mount.device and run: regent apply FILE",
+				}
 			}
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/resource/drbd"
+	"github.com/regent/regent/policy/trouble"
 )
 
 // Main does nothing on this system.
@@ -61,4 +62,4 @@ func LiesOn(config.Mount, drbd.Device) bool { return false }
 type Lookout struct{}
 
 // Foreign finds nothing on this system.
-func (*Lookout) Foreign(map[policy.App][]config.Mount) map[policy.App]string { return nil }
+func (*Lookout) Foreign(map[policy.App][]config.Mount) map[policy.App]trouble.Trouble { return nil }

@@ -196,7 +196,7 @@ func (d Disks) supervise(i *run.Instance, c *child, unmount <-chan struct{}) {
 		case why := <-c.broken:
 			i.KillSlowStart(errors.New(why)) // the lease still holds, so the other disks are saved
 		case text := <-c.filled:
-			d.Remark(trouble.Trouble{Kind: trouble.DiskFull, Text: text})
+			d.Remark(trouble.Trouble{Kind: trouble.DiskFull, Text: text, Advice: "Delete files, or grow the disk"})
 		case <-expired:
 			expired = nil
 			i.Kill(errors.New("the lease of its disks has ended"))

@@ -27,7 +27,8 @@ func (k Keeper) Keep(ctx context.Context) {
 		k.Log.Error("the node can't manage the unit", "err", err)
 		return
 	}
-	var logged, mounts, timer string
+	var logged, timer string
+	var mounts trouble.Trouble
 	var inOrder string // what look() saw before the last round, if that has succeeded
 	var keptAt time.Time
 	round := func() {
@@ -36,9 +37,9 @@ func (k Keeper) Keep(ctx context.Context) {
 			return
 		}
 		if now, err := MountWarning(ctx, k.Unit, systemd.WorkMax); err == nil {
-			k.Remark(trouble.Trouble{Kind: trouble.Mount, Text: now})
-			if now != mounts && now != "" {
-				k.Log.Warn(now)
+			k.Remark(now)
+			if now != mounts && now.Text != "" {
+				k.Log.Warn(now.Sentence())
 			}
 			mounts = now
 		}
@@ -182,7 +183,7 @@ func (k Keeper) stopEarlierCopy(ctx context.Context, st service.State) {
 		waiting = fmt.Sprintf("%s is stopping, for up to %v (stop.timeout)", k.Unit, k.Stop.Timeout)
 	}
 	k.Log.Info("the node waits for a unit that ran before it became an app: " + waiting)
-	k.Remark(trouble.Trouble{Kind: trouble.Adopting, Text: waiting + ". It ran before it became an app"})
+	k.Remark(trouble.Trouble{Kind: trouble.Adopting, Text: waiting, Advice: "It ran before it became an app"})
 	err := stopInOwnTime(limited, k.Unit, st)
 	if errors.Is(err, systemd.ErrSilent) && limited.Err() != nil {
 		err = fmt.Errorf("not stopped within the stop timeout (%v)", k.Stop.Timeout)

@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/regent/regent/policy/trouble"
 )
 
 // vertex is one unit in systemd's graph of dependencies.
@@ -75,11 +77,12 @@ func (g graph) bootsWithout(service, mount string) bool {
 	}), bootTarget.MatchString)
 }
 
-func mountWarning(service string, disks []string) string {
-	if len(disks) == 0 {
-		return ""
+func mountWarning(service string, disks []string) trouble.Trouble {
+	t := trouble.Trouble{Kind: trouble.Mount}
+	if len(disks) > 0 {
+		t.Text = fmt.Sprintf("the start of %s mounts %s, and nothing unmounts it, so two machines can mount a shared disk at once and destroy its data",
+			service, strings.Join(disks, ", "))
+		t.Advice = "Remove a shared disk from fstab and the mount units, and give the app the key mount: see docs/disks.md. If each machine has its own disk, mount it at boot"
 	}
-	return fmt.Sprintf("the start of %s mounts %s, and nothing unmounts it, so two machines can mount a shared disk at once and destroy its data. "+
-		"Remove a shared disk from fstab and the mount units, and give the app the key mount: see docs/disks.md. If each machine has its own disk, mount it at boot",
-		service, strings.Join(disks, ", "))
+	return t
 }

@@ -11,12 +11,13 @@ import (
 
 	"github.com/regent/regent/internal/host/disk"
 	"github.com/regent/regent/manager/internal/resource/systemd"
+	"github.com/regent/regent/policy/trouble"
 )
 
-// MountWarning names the disks that the unit's start mounts. It is empty if there are none. systemd gets this much time.
-func MountWarning(ctx context.Context, name string, limit time.Duration) (warning string, _ error) {
+// MountWarning names the disks that the unit's start mounts. It has no Text if there are none. systemd gets this much time.
+func MountWarning(ctx context.Context, name string, limit time.Duration) (warning trouble.Trouble, _ error) {
 	if err := systemd.CheckMachine(); err != nil {
-		return "", err
+		return warning, err
 	}
 	isApp := func(unit string) bool { return unit == name || !disk.Missing(dropInOf(unit)) }
 	err := withService(ctx, name, limit, func(s conn) (first error) {

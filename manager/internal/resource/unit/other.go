@@ -12,6 +12,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/appdata"
 	"github.com/regent/regent/policy/resource/service"
+	"github.com/regent/regent/policy/trouble"
 )
 
 func Check(string, service.Kind, time.Duration) error { return systemd.CheckMachine() }
@@ -22,8 +23,8 @@ func (StandIn) Run([]string, func(int, string), func(policy.Presence), func(stri
 
 func AllowRestart(*os.Process) {}
 
-func MountWarning(context.Context, string, time.Duration) (string, error) {
-	return "", systemd.CheckMachine()
+func MountWarning(context.Context, string, time.Duration) (trouble.Trouble, error) {
+	return trouble.Trouble{}, systemd.CheckMachine()
 }
 
 func Stopping(context.Context, string) string { return "" }

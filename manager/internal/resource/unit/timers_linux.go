@@ -19,11 +19,12 @@ func (k Keeper) remarkTimer(ctx context.Context, last string) (warning string) {
 	if withService(ctx, k.Unit, systemd.WorkMax, func(s conn) (err error) { timer, err = s.timer(); return err }) != nil {
 		return last
 	}
+	t := trouble.Trouble{Kind: trouble.Timer, Advice: "Add the key schedule to the app. If the unit should run all the time, mask or remove the timer"}
 	if timer != "" {
-		warning = fmt.Sprintf("%s triggers %s, but the app has no schedule, so regent starts the unit at once, and again when it ends. "+
-			"Add the key schedule to the app. If the unit should run all the time, mask or remove the timer", timer, k.Unit)
+		t.Text = fmt.Sprintf("%s triggers %s, but the app has no schedule, so regent starts the unit at once, and again when it ends", timer, k.Unit)
 	}
-	k.Remark(trouble.Trouble{Kind: trouble.Timer, Text: warning})
+	k.Remark(t)
+	warning = t.Sentence()
 	if warning != last && warning != "" {
 		k.Log.Warn(warning)
 	}

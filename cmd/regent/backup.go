@@ -36,19 +36,31 @@ type backupKey struct {
 
 func newBackup() *cobra.Command {
 	var t target
+	var app policy.App
 	cmd := &cobra.Command{
-		Use:   "backup FILE",
-		Short: "Save the cluster's records in a file",
-		Long: `Saves the cluster's records in FILE, or prints them if FILE is -. The apps keep running. The
-cluster needs a quorum. If FILE exists, it must be empty or an older backup. If the command
-fails, FILE stays as it was.
+		Use:   "backup PATH",
+		Short: "Save an app's data, or the cluster's records",
+		Long: `With --app, the directory PATH gets the data of the app and of its group, as it is at one moment.
+The apps keep running. They need the key copy_every. Run the command as root on any of their
+machines. PATH must be empty, or have an earlier backup of the app. Then only the changes are
+written. To keep older backups, give PATH to a program such as restic.
 
-The backup has the owner and the highest epoch of each app, permissions given with --persist,
-the list of logins, stops, drains, pauses, and the settings that all nodes share. It has no
-secrets, no history, and no data of apps.`,
-		Example: `  regent backup cluster.json
+Without --app, the file PATH gets the cluster's records, and - prints them. If the file exists,
+it must be empty or an older backup. The records have the owner and the highest epoch of each
+app, permissions given with --persist, the list of logins, stops, drains, pauses, and the
+settings that all nodes share. They have no secrets, no history, and no data of apps.
+
+Both need a quorum.`,
+		Example: `  regent backup --app shop /var/backups/shop
+  regent backup cluster.json
   regent backup - --server nats://nats.example:4222 --creds keeper.creds > cluster.json`,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if cmd.Flags().Changed("app") {
+				return t.backUpApp(app, args[0])
+			}
+			if err := refuseDirectory(cmd, args[0]); err != nil {
+				return err
+			}
 			return t.run(forFullAccess, func(ctx context.Context, c *client) error {
 				t.addToHistory(ctx, "", "backup")
 				b := backup{Schema: 1, Cluster: t.cluster}
@@ -70,8 +82,17 @@ secrets, no history, and no data of apps.`,
 			})
 		},
 	}
+	cmd.Flags().StringVar((*string)(&app), "app", "", "save the data of `APP` and of its group")
 	t.bind(cmd)
 	return cmd
+}
+
+// refuseDirectory is for a person who has forgotten --app.
+func refuseDirectory(cmd *cobra.Command, path string) error {
+	if info, err := os.Stat(path); err == nil && info.IsDir() && path != "-" {
+		return usage(title(cmd), "%s is a directory", path).WithHint("for an app's data, add --app APP. For the cluster's records, name a file")
+	}
+	return nil
 }
 
 func (b *backup) readStore(ctx context.Context, s *kv.Store) error {
@@ -109,22 +130,33 @@ func saveBackup(file string, text []byte) error {
 
 func newRestore() *cobra.Command {
 	var t target
-	var dryRun bool
+	var app policy.App
+	var dryRun, force bool
 	cmd := &cobra.Command{
-		Use:   "restore FILE",
-		Short: "Load a backup, after all voters have lost their data",
-		Long: `Brings back what the cluster has lost: the epochs of apps, permissions given with --persist,
-logins and revocations, stops, drains and pauses. It starts no app. First start the nodes, then
-restore, then start the apps.
+		Use:   "restore PATH",
+		Short: "Bring back an app's data, or the cluster's records",
+		Long: `With --app, the app and its group go back to the backup in the directory PATH. Run the command
+as root on any of their machines. It shows what it will replace, and asks. It then stops the
+group, sets the files aside that differ, and starts the group again. If it is cut short, the
+group has all of its old data, or all of the backup.
 
-The command never undoes a newer change:
+Without --app, the file PATH brings back what the cluster has lost with all of its voters: the
+epochs of apps, permissions given with --persist, logins and revocations, stops, drains and
+pauses. First start the nodes, then restore, then start the apps. That never undoes a newer change:
   - If the cluster still has the record of an app, the app stays on its node.
   - Epochs never go down. A lost epoch continues 1,000,000 above its value in the backup.
   - The cluster keeps its lists of nodes. The command warns if the backup has other lists.
   - Sessions are not restored: each belongs to one run of a node.`,
-		Example: `  regent restore cluster.json --dry-run
+		Example: `  regent restore --app shop /var/backups/shop
+  regent restore cluster.json --dry-run
   regent restore cluster.json`,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if cmd.Flags().Changed("app") {
+				return t.restoreApp(app, args[0], dryRun, force)
+			}
+			if err := refuseDirectory(cmd, args[0]); err != nil {
+				return err
+			}
 			b, err := readBackup(args[0], cmd.InOrStdin())
 			if err != nil {
 				return usage("restore", "%w", err)
@@ -136,6 +168,9 @@ The command never undoes a newer change:
 			return t.run(forFullAccess, func(ctx context.Context, c *client) error { return c.restore(ctx, entries, dryRun) })
 		},
 	}
+	cmd.Flags().StringVar((*string)(&app), "app", "", "bring back the data of `APP` and of its group")
+	cmd.Flags().BoolVar(&force, "force", false, "with --app: use the files although they have changed since the backup")
+	cmd.Flags().BoolP("yes", "y", false, "don't ask")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only print what the command would do")
 	t.bind(cmd)
 	return cmd

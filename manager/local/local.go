@@ -1,5 +1,5 @@
 // Package local (not for users) looks at the units and Compose projects of this machine, and gives them back to systemd.
-// It needs no node. Package remote is its counterpart for the cluster.
+// It also has the backups of apps on this machine. Package remote is its counterpart for the cluster.
 package local
 
 import (

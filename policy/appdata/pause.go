@@ -67,6 +67,13 @@ func (p *Pauses) Left(now time.Duration, a Allowance) time.Duration {
 	return max(left, 0)
 }
 
+// IsSpent reports whether a further pause like the recent ones might not get enough time. It says no again within an interval.
+func (p *Pauses) IsSpent(now time.Duration, a Allowance) bool {
+	left := p.Left(now, a)
+	used := usable(a.Max) - left
+	return left < 2*used
+}
+
 // Limit returns the time after which a pause must end, or 0 if it can't succeed.
 func (p *Pauses) Limit(now time.Duration, a Allowance, needs time.Duration) time.Duration {
 	left := p.Left(now, a)

@@ -12,7 +12,9 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"github.com/regent/regent/bus"
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/host/ownsocket"
 	"github.com/regent/regent/manager/internal/storage/dircopy"
 	"github.com/regent/regent/manager/internal/storage/stream"
 	"github.com/regent/regent/policy"
@@ -57,6 +59,12 @@ type CopiesSettings struct {
 	Stream  func() StreamSettings            // called only when the node is connected
 	Paused  func(policy.App, time.Duration)  // is told of each pause, with the first app of the group
 	Log     *slog.Logger
+
+	// These are for backups and restores.
+	Cluster  bus.Cluster
+	Together func(policy.App) []policy.App           // the app's group by this node's file, or nothing if it has none
+	Mounts   func() []string                         // the paths of all apps' disks
+	Accept   func(context.Context, policy.App) error // does what "regent accept" does, or refuses
 }
 
 // Copies has the copies of one node. Its methods may be called from any goroutine.
@@ -80,6 +88,7 @@ type Copies struct {
 	apps     map[policy.App]*Copier         // none is ever removed, so its holds outlast a reload
 	cameras  map[policy.App]*dircopy.Camera // by the first app of a group
 	endpoint *stream.Endpoint               // nil until an app has the key
+	unlisten func()                         // ends the socket for commands
 
 	fragileMu sync.Mutex
 	fragile   map[policy.App]fragility
@@ -93,6 +102,7 @@ func NewCopies(s CopiesSettings) *Copies {
 	c.asidesTurn, c.setAside = make(chan struct{}, 1), make(chan struct{}, 1)
 	c.cameras = map[policy.App]*dircopy.Camera{}
 	c.fragile = map[policy.App]fragility{}
+	c.unlisten = func() {}
 	c.life, c.end = context.WithCancel(context.Background())
 	return c
 }
@@ -102,6 +112,7 @@ func (c *Copies) Close() {
 	c.end()
 	c.mu.Lock()
 	endpoint, cameras := c.endpoint, maps.Clone(c.cameras)
+	c.unlisten()
 	c.mu.Unlock()
 	c.awaitTouches()
 	if endpoint != nil {
@@ -160,8 +171,13 @@ func (c *Copies) listen() (err error) {
 	if c.endpoint != nil || c.life.Err() != nil {
 		return c.life.Err()
 	}
-	c.endpoint, err = stream.Listen(c.Stream(), c.serve)
-	return err
+	if c.endpoint, err = stream.Listen(c.Stream(), c.serve); err != nil {
+		return err
+	}
+	if c.unlisten, err = ownsocket.Listen(socketPrefix(c.Cluster), c.serveCommand); err != nil {
+		c.Log.Warn("regent backup --app can't reach this node", "cause", err) // the copies work all the same
+	}
+	return nil
 }
 
 func (c *Copies) dial(ctx context.Context, to node.Name) (net.Conn, error) {

@@ -43,7 +43,7 @@ func TestACopyWithOnlyLeftOutFilesHasNotLostThem(t *testing.T) {
 	wanted := choice{Dirs: []int{0}, Except: true}
 	must(t, send(conn, wanted))
 	standby, target := newHolder(t), filepath.Join(t.TempDir(), "data")
-	fetched, err := standby.keeper.Fetch(t.Context(), conn, dircopy.Request{Targets: []dircopy.Target{{Path: target}}, Covers: []dircopy.Cover{{}}, Except: h.data.Except})
+	fetched, err := standby.keeper.Fetch(t.Context(), conn, dircopy.Request{Targets: []dircopy.Target{{Path: target, Except: h.data.Except}}, Covers: []dircopy.Cover{{}}})
 	must(t, err)
 	must(t, (&attempt{Copier: standby.Copier}).commit(t.Context(), fetching{Fetched: fetched, wanted: wanted, end: o}))
 	dir := Dir{Locate: func(context.Context) (string, error) { return target, nil }}.open(t.Context(), "web")

@@ -226,10 +226,13 @@ func (a *attempt) fetch(ctx context.Context, tried policy.Time, isLastTry bool) 
 	if err != nil {
 		return got, fmt.Errorf("on %s, %w", a.source.Holder, err)
 	}
+	for i := range targets {
+		targets[i].Except = except
+		targets[i].NumericIDs = begin.NumericIDs
+	}
 	wanted.Except = true
 	r := dircopy.Request{
-		Except:  except,
-		Targets: targets, Covers: begin.coversOf(wanted), Last: a.source.Round.Last, NumericIDs: begin.NumericIDs,
+		Targets: targets, Covers: begin.coversOf(wanted), Last: a.source.Round.Last,
 		Progress: func(_ int64, percent int) { a.percent.Store(int64(percent)) },
 	}
 	if begin.Instants && !r.Last && !appdata.AreFinal(begin.Stamps) {
@@ -261,7 +264,7 @@ func (a *attempt) fetch(ctx context.Context, tried policy.Time, isLastTry bool) 
 	if err != nil {
 		return got, err
 	}
-	if !slices.Equal(targets, still) {
+	if !slices.EqualFunc(targets, still, isSameTarget) {
 		return got, errors.New("the directories have changed during the copy")
 	}
 	own, _, err := a.see(ctx)
@@ -283,6 +286,11 @@ func (a *attempt) fetch(ctx context.Context, tried policy.Time, isLastTry bool) 
 		a.presumeDatabase(&got)
 	}
 	return got, nil
+}
+
+// isSameTarget compares what choose sets.
+func isSameTarget(a, b dircopy.Target) bool {
+	return a.Path == b.Path && a.Unique == b.Unique && a.OwnStamp == b.OwnStamp && a.Until == b.Until
 }
 
 var errAppStarted = errors.New("the app has started during the copy")

@@ -28,6 +28,10 @@ func (c *Copies) serve(ctx context.Context, peer node.Name, conn net.Conn) {
 		return
 	}
 	copier := c.Of(r.App)
+	if r.Errand != "" {
+		async.Receive(ctx, async.Go(func() { copier.runErrand(ctx, r.Errand, limited{conn, ctx, copier.limiter}) }))
+		return
+	}
 	async.Receive(ctx, async.Go(func() { // a disk that hangs must not keep the node from ending
 		if err := copier.serve(ctx, conn); errors.Is(err, appdata.ErrTooOld) { // it can't read the cause, so this node must tell
 			copier.log.Warn("a standby is refused", "node", peer, "cause", err)

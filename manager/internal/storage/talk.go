@@ -22,6 +22,10 @@ type request struct {
 
 	Blurred bool `json:"blurred,omitempty"` // in the second request: the standby has got no instant
 	Same    bool `json:"same,omitempty"`    // in the second request: the standby has had all these files before
+
+	// These are for the talks of a command about the app's whole group. See groupserve.go.
+	Errand errand `json:"errand,omitempty"`
+	Dir    string `json:"dir,omitempty"` // of the backup; only the node on the command's machine gets it
 }
 
 type offer struct {
@@ -38,6 +42,8 @@ type offer struct {
 	Except []string `json:"except,omitempty"` // the holder decides, because the files of two nodes may differ
 
 	Rewritten string `json:"rewritten,omitempty"` // answers Blurred: a busy file that is rewritten in place
+
+	Group *groupOffer `json:"group,omitempty"` // answers an Errand, which version 0.7.0 ignores
 }
 
 // coversOf returns the covers of the chosen directories.
@@ -54,7 +60,9 @@ type choice struct {
 	Except bool `json:"except,omitempty"` // always true; a holder of 0.7.0 refuses a standby without it
 }
 
-type message interface{ request | offer | choice }
+type message interface {
+	request | offer | choice | delivery
+}
 
 const (
 	messageMax = 1 << 20 // bytes

@@ -3,7 +3,6 @@
 package nodefile
 
 import (
-	"errors"
 	"io/fs"
 	"os"
 	"runtime"
@@ -24,9 +23,3 @@ func alive(f File) bool {
 	p, err := os.FindProcess(f.PID)
 	return err == nil && (runtime.GOOS == "windows" || p.Signal(syscall.Signal(0)) == nil)
 }
-
-// Only Linux has abstract sockets.
-
-func offer(string, []byte) (stop func(), _ error) { return func() {}, errors.ErrUnsupported }
-
-func offered(string) []File { return nil }

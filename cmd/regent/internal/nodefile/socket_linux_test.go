@@ -33,7 +33,7 @@ func TestSocketsOfOtherUsersDoNotCount(t *testing.T) {
 	}
 	const body = `{"node":"a@h","cluster":"default","url":"nats://h:1","pid":1}`
 	scope := scopeOf(t.TempDir())
-	name := socketPrefix() + scope + "/theirs"
+	name := "@" + socketPrefix() + scope + "/theirs"
 	var theirs net.Listener
 	asNobody(t, func() (err error) { theirs, err = net.Listen("unix", name); return err })
 	defer func() { _ = theirs.Close() }()

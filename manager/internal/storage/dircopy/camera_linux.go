@@ -53,6 +53,7 @@ type Camera struct {
 	latest      *instant      // it may be a failure
 	shadows     *shadows
 	pauses      appdata.Pauses
+	allowed     appdata.Allowance // as the last take that needed a pause has found it
 	lastPause   time.Duration
 	serial      int                 // of the latest pass of any take
 	speed       float64             // of reading a busy file, in bytes per second
@@ -106,13 +107,18 @@ func (c *Camera) Reset() {
 // get returns a new or a shared instant. Call its release.
 func (c *Camera) get(t *talk, wish Wish) (*instant, error) {
 	asked := time.Now()
-	for last := c.steps.Load(); !c.tryTurn(); {
-		if !async.Sleep(t.ctx, pollEvery) {
+	if err := c.awaitTurn(t); err != nil {
+		return nil, err
+	}
+	// A take without enough time would fail, and the standbys would share that failure.
+	for wish.Waits && !c.latest.fulfills(wish, asked, c.epoch.Load()) && c.pauses.IsSpent(time.Since(c.born), c.allowed) {
+		<-c.turn
+		_ = t.advance() // the sleep fails too
+		if !async.Sleep(t.ctx, 10*pollEvery) {
 			return nil, context.Cause(t.ctx)
 		}
-		if now := c.steps.Load(); now != last {
-			last = now
-			_ = t.advance() // the next sleep fails too
+		if err := c.awaitTurn(t); err != nil {
+			return nil, err
 		}
 	}
 	defer func() { <-c.turn }()
@@ -130,6 +136,20 @@ func (c *Camera) get(t *talk, wish Wish) (*instant, error) {
 		shared.shadows.users.Add(1)
 	}
 	return &shared, nil
+}
+
+// awaitTurn counts the progress of another take as that of t.
+func (c *Camera) awaitTurn(t *talk) error {
+	for last := c.steps.Load(); !c.tryTurn(); {
+		if !async.Sleep(t.ctx, pollEvery) {
+			return context.Cause(t.ctx)
+		}
+		if now := c.steps.Load(); now != last {
+			last = now
+			_ = t.advance() // the next sleep fails too
+		}
+	}
+	return nil
 }
 
 func (c *Camera) tryTurn() bool {

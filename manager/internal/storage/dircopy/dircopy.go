@@ -46,6 +46,9 @@ type Source struct {
 	TopOnly bool           // copy only the directory itself, as if it were empty
 	Except  appdata.Except // the standby's Request must have the same
 
+	// Names, unless empty, is a file with lines such as "uid 105 postgres" and "gid 4 adm". They replace the names of this machine.
+	Names string
+
 	InProcess  bool // see Scene
 	NoInstants bool // the app gets none
 }
@@ -87,15 +90,23 @@ type Target struct {
 	Unique   bool        // any of its files may exist nowhere else
 	OwnStamp bool        // this node has written its stamp, as the owner
 	Until    policy.Time // not 0: the stamp covers no file that is newer than this
+
+	NumericIDs bool           // users and groups keep their numbers, not their names
+	Except     appdata.Except // that of the source
+	Mirror     bool           // the commit sets nothing aside, so look at Fetched.Mirrors first
+}
+
+// Mirror says what a commit does to a target.
+type Mirror struct {
+	Before, After appdata.Tally
+	Foreign       string // a file that the commit deletes, although no earlier copy is known to have brought it
 }
 
 // Request describes one copy.
 type Request struct {
-	Targets    []Target       // in the order of the sources
-	Covers     []Cover        // in the same order
-	Last       bool           // the app has ended, and waits for this copy
-	NumericIDs bool           // users and groups keep their numbers, not their names
-	Except     appdata.Except // that of the sources
+	Targets []Target // in the order of the sources
+	Covers  []Cover  // in the same order
+	Last    bool     // the app has ended, and waits for this copy
 
 	// Wish, unless nil, asks for an instant. Only a holder that has offered instants knows that question.
 	Wish *Wish

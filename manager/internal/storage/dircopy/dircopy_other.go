@@ -34,6 +34,9 @@ func CoverOf(string) (Cover, error) { return Cover{}, Check() }
 // Serve refuses like Check.
 func Serve(context.Context, io.ReadWriter, []Source, *Camera) error { return Check() }
 
+// Abort refuses like Check.
+func Abort(io.ReadWriter, error) error { return Check() }
+
 // Camera takes no instants on this system.
 type Camera struct{}
 
@@ -73,7 +76,11 @@ type Fetched struct {
 	Blur     string
 	Bare     []bool
 	Changes  bool
+	Mirrors  []Mirror
 }
+
+// TallyOf refuses like Check.
+func TallyOf(context.Context, string) (appdata.Tally, error) { return appdata.Tally{}, Check() }
 
 // NewKeeper returns a Keeper that refuses to fetch.
 func NewKeeper(policy.App, string) *Keeper { return &Keeper{} }

@@ -232,7 +232,7 @@ func TestAFileThatTheStandbyCannotStoreIsNamed(t *testing.T) {
 		p.sh(`mkdir d; echo 1 >"d/my file"`)
 		p.copyExactly()
 		old := p.describe(p.target)
-		p.request.NumericIDs = true // each name would take a program
+		p.request.Targets[0].NumericIDs = true // each name would take a program
 		manyUsers := acl(1, 1)
 		for user := range uint32(900) {
 			entry := acl(user+2, 1)[12:20]

@@ -11,7 +11,7 @@ import (
 func (p *pair) leaveOut(patterns ...string) {
 	except, err := appdata.ParseExcept(patterns)
 	p.must(err)
-	p.sources, p.request.Except = []Source{{Path: p.source, Except: except}}, except
+	p.sources, p.request.Targets[0].Except = []Source{{Path: p.source, Except: except}}, except
 }
 
 // copyAndList copies, and expects these files on the standby, as "path:content".
@@ -71,7 +71,7 @@ func TestAFormerOwnerKeepsWhatItHasLeftOut(t *testing.T) {
 	t.Parallel()
 	p := newPair(t)
 	p.leaveOut("*.log")
-	p.must(p.keeper.NoteLeftOut(Source{Path: p.target, Except: p.request.Except}))
+	p.must(p.keeper.NoteLeftOut(Source{Path: p.target, Except: p.request.Targets[0].Except}))
 	p.sh(`echo 2 >a; mkdir -p "$T"; cd "$T"; echo 1 | tee a a.log; sleep 0.02; echo final >.regent-stamp-web`)
 	p.request.Targets[0].OwnStamp = true
 	p.leaveOut() // the next owner lacks the key
@@ -87,7 +87,7 @@ func TestACopyOfNothingIsBare(t *testing.T) {
 	if !p.copyAndList("").Bare[0] {
 		t.Error("an empty copy is not bare")
 	}
-	if db, err := FindDatabase(t.Context(), p.source, p.request.Except); db != (Database{}) || err != nil {
+	if db, err := FindDatabase(t.Context(), p.source, p.request.Targets[0].Except); db != (Database{}) || err != nil {
 		t.Errorf("got %v and %v for a left-out database", db, err)
 	}
 	p.sh(`echo 1 >a`)

@@ -32,6 +32,7 @@ type Fetched struct {
 	Blur     string   // why the copy is not the instant of the Verdict
 	Bare     []bool   // for each target: all of its files are left out
 	Changes  bool     // it differs from a target in more than the stamp
+	Mirrors  []Mirror // for each target; it is filled only with Target.Mirror
 
 	keeper  *Keeper
 	changes []change
@@ -102,7 +103,7 @@ func (k *Keeper) fetchAll(t *talk, r Request, m *meter, result *Fetched) error {
 		if err := k.register(target.Path); err != nil {
 			return err
 		}
-		b := &builder{Cover: r.Covers[i], numericIDs: r.NumericIDs}
+		b := &builder{Cover: r.Covers[i], numericIDs: target.NumericIDs}
 		if err := b.hideAsSystemd(target.Path); err != nil {
 			return err
 		}
@@ -117,8 +118,8 @@ func (k *Keeper) fetchAll(t *talk, r Request, m *meter, result *Fetched) error {
 		f := fetch{
 			site: s, talk: t, meter: m, files: scanner{advance: t.advance},
 			question: question{Source: i, Sources: len(r.Targets), Last: r.Last, Patches: true}, key: ownKey,
-			unique: target.Unique, ownStamp: target.OwnStamp, until: target.Until, numericIDs: r.NumericIDs,
-			change: change{Path: target.Path}, except: r.Except, shelters: map[string]bool{},
+			unique: target.Unique, ownStamp: target.OwnStamp, until: target.Until, numericIDs: target.NumericIDs,
+			change: change{Path: target.Path}, except: target.Except, shelters: map[string]bool{}, isMirror: target.Mirror,
 			isInstant: r.Wish != nil && result.Blur == "", onlyInstant: r.OnlyInstant,
 		}
 		err = f.run(appdata.FilePrefix + string(k.app))
@@ -130,7 +131,12 @@ func (k *Keeper) fetchAll(t *talk, r Request, m *meter, result *Fetched) error {
 		if err != nil {
 			return about(target.Path, err)
 		}
+		mirrored, err := f.mirrored()
+		if err != nil {
+			return about(target.Path, err)
+		}
 		m.finishTarget()
+		result.Mirrors = append(result.Mirrors, mirrored)
 		result.Bare = append(result.Bare, isBare)
 		result.Blur = cmp.Or(result.Blur, f.blur)
 		result.Changes = result.Changes || f.change.Files
@@ -174,6 +180,8 @@ type fetch struct {
 	unique, ownStamp bool
 	until            policy.Time
 	numericIDs       bool
+	isMirror         bool
+	foreign          string // see Mirror
 	except           appdata.Except
 	shelters         map[string]bool // the directories of the target that have a left-out mount below them
 

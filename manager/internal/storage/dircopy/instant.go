@@ -37,6 +37,7 @@ type CameraSettings struct {
 type Wish struct {
 	After  policy.Time     `json:"after,omitempty"`  // the standby has this one, or has tried it
 	Within policy.Duration `json:"within,omitempty"` // unless 0, an older one will not do
+	Waits  bool            `json:"waits,omitempty"`  // a new one may wait until the app can be paused again
 }
 
 // Verdict answers a Wish.

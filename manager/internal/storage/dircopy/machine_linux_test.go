@@ -131,7 +131,7 @@ func TestUsersKeepTheirNames(t *testing.T) {
 		if owners != "6001:6002" || !bytes.Equal(got, acl(6001, 6002)) {
 			t.Errorf("got %q, and the ACL %x", owners, got)
 		}
-		p.request.NumericIDs = true
+		p.request.Targets[0].NumericIDs = true
 		p.copyExactly()
 	})
 }

@@ -56,6 +56,7 @@ func (t *take) limitFor(live pass, missed string) (time.Duration, error) {
 	if err != nil {
 		return 0, t.unpaused(culprit, fmt.Errorf(noPauseText, quote(culprit), err))
 	}
+	t.allowed = allowed
 	busy := t.toRead()
 	load := appdata.Load{Needs: busy.time + 2*live.scanTime}
 	load.IsCalm = t.vain.isMiss && t.views[0].whole || t.vain.outsider != "" && t.outsiderRests()

@@ -252,7 +252,10 @@ func (f *fetch) seal() error {
 		if e.step == keep {
 			return nil
 		}
-		if f.families[f.families.of(e.path)] || f.wouldBeLost(*e) {
+		if f.isMirror {
+			f.noteForeign(*e)
+			e.origin = copied
+		} else if f.families[f.families.of(e.path)] || f.wouldBeLost(*e) {
 			e.origin = foreign
 		} else {
 			e.origin = copied

@@ -62,6 +62,10 @@ func Check() error {
 const nameConverter = `while read -r kind id; do case $kind in uid) db=passwd;; *) db=group;; esac; ` +
 	`getent $db "$id" | { IFS=: read -r name rest; /usr/bin/env echo "$name"; }; done`
 
+// listedNames is like nameConverter, but takes the names from the file Source.Names.
+const listedNames = `while read -r kind id; do name=; while read -r k i n; do [ "$k $i" != "$kind $id" ] || { name=$n; break; }; done <"$NAMES"; ` +
+	`/usr/bin/env echo "$name"; done`
+
 // daemonConfig offers descriptor 3 for reading, with no other options than those of clientCommand.
 func daemonConfig(s Source) string {
 	config := `log file = /dev/null
@@ -82,7 +86,11 @@ refuse options = * !links !perms !times !owner !group !D !devices !specials !har
 	if os.Geteuid() != 0 {
 		return config + "use chroot = no\n"
 	}
-	return config + "use chroot = yes\nuid = 0\ngid = 0\nname converter = " + nameConverter + "\n"
+	converter := nameConverter
+	if s.Names != "" {
+		converter = listedNames
+	}
+	return config + "use chroot = yes\nuid = 0\ngid = 0\nname converter = " + converter + "\n"
 }
 
 // daemonEnvironment keeps the libraries of rsync from looking for files. After the chroot, each path leads into the app's data,

@@ -16,7 +16,7 @@ import (
 
 // matches returns what the pair's patterns match of databases.
 func (p *pair) matches() (all []appdata.Match) {
-	scope := Scope{Paths: []string{p.source}, Except: p.request.Except}
+	scope := Scope{Paths: []string{p.source}, Except: p.request.Targets[0].Except}
 	new(Search).FindMatches(p.Context(), scope, func(m appdata.Match) { all = append(all, m) })
 	return all
 }
@@ -53,7 +53,7 @@ func TestNoPatternKeepsADatabaseOutOfTheCopy(t *testing.T) {
 		if isRefused := slices.ContainsFunc(matches, func(m appdata.Match) bool { return !m.IsMissing }); isRefused != (tt.matched != "") {
 			t.Errorf("%s: got %+v, want matches of %q", tt.patterns, matches, tt.matched)
 		}
-		p.leaveOut(p.request.Except.Sparing(matches).Texts()...)
+		p.leaveOut(p.request.Targets[0].Except.Sparing(matches).Texts()...)
 		p.copy()
 		got := strings.Fields(p.sh(`cd "$T"; find * -type f`))
 		want := strings.Fields(tt.matched + " " + tt.kept)
@@ -70,7 +70,7 @@ func TestAFileThatADatabaseMakesLaterIsCopiedAtOnce(t *testing.T) {
 	p := newPair(t)
 	p.leaveOut("*.log")
 	p.sh(`echo 1 >ibdata1`)
-	p.leaveOut(p.request.Except.Sparing(p.matches()).Texts()...)
+	p.leaveOut(p.request.Targets[0].Except.Sparing(p.matches()).Texts()...)
 	p.sh(`echo 2 | tee ddl_recovery.log error.log`)
 	p.copyAndList("ddl_recovery.log:2 ibdata1:1")
 }
@@ -129,7 +129,7 @@ func TestOnlyAFileThatIsRewrittenInPlaceIsPresumedADatabase(t *testing.T) {
 			p.must(err)
 			p.must(tt.write(f, n, info.Size()))
 			path, matches = ofRewrites.FindRewritten(t.Context(), Scope{Paths: []string{p.source}}), nil
-			ofMatches.FindMatches(t.Context(), Scope{Paths: []string{p.source}, Except: p.request.Except}, func(m appdata.Match) { matches = append(matches, m) })
+			ofMatches.FindMatches(t.Context(), Scope{Paths: []string{p.source}, Except: p.request.Targets[0].Except}, func(m appdata.Match) { matches = append(matches, m) })
 		}
 		if (path == f.Name()) != tt.want || (len(matches) == 1) != tt.want {
 			t.Errorf("%s: got %q and %+v", tt.name, path, matches)

@@ -22,6 +22,14 @@ func Serve(ctx context.Context, conn io.ReadWriter, sources []Source, camera *Ca
 	return serve(ctx, conn, sources, camera, &sharedSearch)
 }
 
+// Abort tells Serve why a Fetch has failed. A standby reports that itself, but the user of a restore sits at the other end.
+func Abort(conn io.ReadWriter, why error) error {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second) // the other end may be writing too
+	defer cancel()
+	t := &talk{ctx: ctx, conn: conn}
+	return t.send(abortFrame, []byte(shortLine(why.Error())))
+}
+
 func serve(ctx context.Context, conn io.ReadWriter, sources []Source, camera *Camera, search *mappingSearch) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -273,7 +281,7 @@ func (s Source) runDaemon(t *talk, root *os.File, urgent bool) error {
 	defer func() { _ = os.Remove(config) }()
 	cmd := exec.Command("rsync", "--server", "--daemon", "--config="+config, ".")
 	cmd.Dir = "/"
-	cmd.Env = daemonEnvironment()
+	cmd.Env = append(daemonEnvironment(), "NAMES="+s.Names)
 	cmd.ExtraFiles = []*os.File{root}
 	connect := func(socket *os.File) { cmd.Stdin, cmd.Stdout = socket, socket }
 	_, broken := rsync{cmd: cmd, sender: true, urgent: urgent, connect: connect}.run(t) // the standby reports the daemon's errors

@@ -29,6 +29,7 @@ const (
 	instantFrame                      // a Wish, and as the answer a Verdict
 	checkFrame                        // a question, and a stream with the files that came from the data; the answer is a summary
 	patchFrame                        // a question; see patchRequest
+	abortFrame                        // why the node gives up a restore
 )
 
 type question struct {
@@ -148,6 +149,9 @@ func (t *talk) receive() (frameKind, []byte, error) {
 	}
 	if kind == failureFrame {
 		return 0, nil, fmt.Errorf("on the owner: %s", shortLine(string(t.in)))
+	}
+	if kind == abortFrame {
+		return 0, nil, errors.New(shortLine(string(t.in)))
 	}
 	return kind, t.in, nil
 }

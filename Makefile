@@ -327,7 +327,7 @@ examples: ## redis and a floating address on three hosts, with faults; needs roo
 	go test ./tests/chaos -run '^TestExample' -count=1 -parallel 3 -timeout 10m -examples $(TESTFLAGS)
 
 # Needs root, a clone with the whole history, and Debian's systemd, sudo, curl, rpm, iproute2, nftables, busybox, python3,
-# nginx, postgresql, rsync, xfsprogs, needrestart, dbus and docker.io, and compose 2: see docs/dev/testing.md. SLOW=1 adds rare faults, and needs podman, runc, bind9, bind9-dnsutils and python3-psycopg2.
+# nginx, postgresql, rsync, restic, xfsprogs, needrestart, dbus and docker.io, and compose 2: see docs/dev/testing.md. SLOW=1 adds rare faults, and needs podman, runc, bind9, bind9-dnsutils and python3-psycopg2.
 installation: package ## the packages on machines with systemd: the guide, units, and the examples for "regent run"; needs root
 	$(call GATE,./tests/install) -parallel 4 $(SHORT) -args -install
 
@@ -335,7 +335,7 @@ installation: package ## the packages on machines with systemd: the guide, units
 # The test of slow disks needs cgroup v1.
 copies: ARCHS = $(shell go env GOARCH)
 copies: package ## copy_every through 20 planned moves and 20 power losses, on slow links and disks, and with six kinds of databases
-	go test ./tests/install -run '^TestCopies' -v -count=1 -parallel 1 -timeout 60m -install -copy-rounds=20 -copy-samples=30 $(TESTFLAGS)
+	go test ./tests/install -run '^TestCopies' -v -count=1 -parallel 1 -timeout 60m -install -copy-rounds=20 -copy-samples=30 -backups=50 $(TESTFLAGS)
 
 # Needs what "make installation" needs, micromamba and mmdebstrap. The first run downloads both systems, which take 5 GB. RECIPE=Redis selects one recipe.
 RECIPE ?=

@@ -4,7 +4,6 @@ import (
 	"context"
 	"path/filepath"
 
-	"github.com/regent/regent/bus"
 	"github.com/regent/regent/manager/internal/storage"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/appdata"
@@ -32,7 +31,7 @@ func (n *Node) newStorage() *storage.Copies {
 		Self: n.Name(), Dir: filepath.Join(n.dir.Path, "copies"), Vault: n.dir.Path + "-aside", Stamps: stamper, Log: n.log,
 		Checked: func(app policy.App, r appdata.Report) { n.agent.Post(machine.DataChecked{App: app, Report: r}) },
 		Paused:  n.metrics.CountCopyPause,
-		Cluster: bus.Cluster(n.opts.Cluster), Accept: n.acceptData, Mounts: n.mountPaths,
+		Cluster: string(n.opts.Cluster), Accept: n.acceptData, Mounts: n.mountPaths,
 		Together: func(app policy.App) []policy.App { return n.agent.Config().Together(app) },
 		Stream: func() storage.StreamSettings {
 			return storage.StreamSettings{Conn: n.client.Conn, Cluster: n.client.Cluster, Self: n.Name(), Keys: n.cookies.Authority, Log: n.log}

@@ -23,22 +23,21 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// checkDataArguments returns the cluster, and refuses what only a backup of the records takes.
-func (t *target) checkDataArguments(app policy.App, dir string) (bus.Cluster, error) {
+// checkDataArguments refuses what only a backup of the records takes.
+func (t *target) checkDataArguments(app policy.App, dir string) error {
 	if _, err := policy.ParseApp(string(app)); err != nil {
-		return "", usage("--app", "%w", err)
+		return usage("--app", "%w", err)
 	}
 	if dir == "-" || dir == "" {
-		return "", usage(title(t.command), "with --app, the backup is a directory. Name one, such as /var/backups/%s", app)
+		return usage(title(t.command), "with --app, the backup is a directory. Name one, such as /var/backups/%s", app)
 	}
 	if t.server != "" || t.context != "" {
-		return "", usage(title(t.command), "with --app, the command uses the node on this machine. Leave out --server and --context")
+		return usage(title(t.command), "with --app, the command uses the node on this machine. Leave out --server and --context")
 	}
-	cluster, err := bus.ParseCluster(t.cluster)
-	if err != nil {
-		return "", usage("--cluster", "%w", err)
+	if _, err := bus.ParseCluster(t.cluster); err != nil {
+		return usage("--cluster", "%w", err)
 	}
-	return cluster, nil
+	return nil
 }
 
 // dataError adds the way out if the command has found no node.
@@ -55,14 +54,13 @@ func (t *target) dataError(err error) error {
 
 // backUpApp needs no login, because the node answers only its own user.
 func (t *target) backUpApp(app policy.App, dir string) error {
-	cluster, err := t.checkDataArguments(app, dir)
-	if err != nil {
+	if err := t.checkDataArguments(app, dir); err != nil {
 		return err
 	}
 	ctx, cancel := t.withTimeout()
 	defer cancel()
 	done := waitsFor(ctx, remote.Wait{Text: "the backup", Expected: true})
-	made, err := local.BackUp(ctx, cluster, app, dir)
+	made, err := local.BackUp(ctx, t.cluster, app, dir)
 	done()
 	if err != nil {
 		return t.dataError(err)
@@ -81,8 +79,7 @@ func backupText(b appdata.Backup) string {
 }
 
 func (t *target) restoreApp(app policy.App, dir string, dryRun, force bool) error {
-	cluster, err := t.checkDataArguments(app, dir)
-	if err != nil {
+	if err := t.checkDataArguments(app, dir); err != nil {
 		return err
 	}
 	return t.run(forRequests, func(ctx context.Context, c *client) error {
@@ -91,7 +88,7 @@ func (t *target) restoreApp(app policy.App, dir string, dryRun, force bool) erro
 			return err
 		}
 		done := waitsFor(ctx, remote.Wait{Text: "the check of the backup", Expected: true})
-		r, err := local.PrepareRestore(ctx, cluster, app, dir)
+		r, err := local.PrepareRestore(ctx, t.cluster, app, dir)
 		done()
 		if err != nil {
 			return t.dataError(err)
@@ -123,9 +120,9 @@ func restorePreview(r *local.Restore, plan explain.Restore) string {
 	lines := []string{"The backup has " + backupText(r.Backup) + "."}
 	for i, dir := range r.Present {
 		if slices.Contains(r.Places, i) {
-			lines = append(lines, fmt.Sprintf("  replaces %s of %s on %s", dir.Path, dir.App, r.Node))
+			lines = append(lines, fmt.Sprintf("It replaces %s of %s on %s.", dir.Path, dir.App, r.Node))
 		} else {
-			lines = append(lines, fmt.Sprintf("  leaves %s of %s as it is, because the backup lacks it", dir.Path, dir.App))
+			lines = append(lines, fmt.Sprintf("It leaves %s of %s as it is, because the backup lacks that directory.", dir.Path, dir.App))
 		}
 	}
 	lines = append(lines, plan.Lines...)

@@ -3,7 +3,6 @@ package local
 import (
 	"context"
 
-	"github.com/regent/regent/bus"
 	"github.com/regent/regent/manager/internal/storage"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/appdata"
@@ -21,11 +20,11 @@ var (
 )
 
 // BackUp makes a directory one instant of the copied data of an app's group.
-func BackUp(ctx context.Context, cluster bus.Cluster, app policy.App, dir string) (appdata.Backup, error) {
+func BackUp(ctx context.Context, cluster string, app policy.App, dir string) (appdata.Backup, error) {
 	return storage.BackUp(ctx, cluster, app, dir)
 }
 
 // PrepareRestore checks a backup. It changes no data.
-func PrepareRestore(ctx context.Context, cluster bus.Cluster, app policy.App, dir string) (*Restore, error) {
+func PrepareRestore(ctx context.Context, cluster string, app policy.App, dir string) (*Restore, error) {
 	return storage.PrepareRestore(ctx, cluster, app, dir)
 }

@@ -1,9 +1,9 @@
 package appdata
 
 import (
+	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
-	"hash/fnv"
 	"slices"
 	"time"
 
@@ -61,11 +61,10 @@ func (t *Tally) Add(f TalliedFile) {
 	for _, n := range []int64{f.Size, f.Seconds, int64(f.User), int64(f.Group), int64(f.Mode)} {
 		text = binary.LittleEndian.AppendUint64(text, uint64(n))
 	}
-	hash := fnv.New64a()
-	hash.Write(text)
+	hash := sha256.Sum256(text)
 	t.Files++
 	t.Bytes += f.Size
-	t.Sum += hash.Sum64()
+	t.Sum += binary.LittleEndian.Uint64(hash[:])
 }
 
 // Flaw says how the files that are found differ from those that the backup has written, or is empty.

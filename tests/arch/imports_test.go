@@ -45,12 +45,12 @@ var folders = []folder{
 	{resource + "unit", "runs a systemd service as an app", []string{"policy/...", resource + "etc", resource + "systemd", app + "lacks", samehost}},
 	{resource + "floatingip", "holds the addresses that move with an app", []string{"policy", "policy/config", app + "run", app + "lacks", samehost}},
 	{resource + "mount", "holds the disks that move with an app", []string{"policy/...", app + "run", app + "lacks", samehost}},
-	{"manager/local", "looks at the units and projects of this machine", []string{"policy/...", resource + "..."}},
 	{app + "osproc", "runs a process: a command, or the stand-in of a unit or a project", []string{"policy/...", app + "run", app + "pause", resource + "systemd", resource + "unit", resource + "compose", samehost}},
 
 	{storage + "/stream", "carries encrypted byte streams between nodes, through NATS", []string{"policy/...", "bus", "bus/cred"}},
 	{storage + "/dircopy", "copies directories with rsync, all or nothing", []string{"policy/...", samehost}},
 	{storage, "stamps the data of apps, and keeps the standbys' copies of it", []string{"policy/...", "kv", app + "run", storage + "/..."}},
+	{"manager/local", "looks at the units, projects and backups of this machine", []string{"policy/...", resource + "...", storage}},
 
 	{node + "agent", "runs the protocol's state machine", []string{"policy/...", app + "run"}},
 	{node + "migrate", "continues with the data of the first release", []string{"policy", "kv", node + "agent"}},

@@ -83,6 +83,7 @@ var messages = map[string]string{
 	"copy of an app, request":       "manager/internal/storage request",
 	"copy of an app, offer":         "manager/internal/storage offer",
 	"copy of an app, choice":        "manager/internal/storage choice",
+	"backup of an app":              "manager/internal/storage delivery",
 	"copy of an app, wish":          "manager/internal/storage/dircopy Wish",
 	"copy of an app, verdict":       "manager/internal/storage/dircopy Verdict",
 	"copy of a directory, question": "manager/internal/storage/dircopy question",

@@ -3,7 +3,6 @@
 package install
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/regent/regent/tests/internal/guide"
@@ -109,16 +108,16 @@ func (c *cluster) addDataAndBackup(t *testing.T, config string) {
 	c.awaitCalm(t)
 	contains(t, c.a.run(t, "sudo regent rehearse web --yes"), "regent@b  passed", "regent@c  passed")
 
-	_, section, _ := strings.Cut(read(t, "docs/jobs.md"), "## How do I add a nightly backup?")
-	_, job, _ := strings.Cut(guide.Opening(section).Config, "  backup:")
+	recipe := readBackupRecipe(t)
 	for _, m := range c.all {
-		m.asRoot(t, "install -d -o www-data /mnt/backup")
+		recipe.prepare(t, m)
+		m.asRoot(t, recipe.init)
 	}
 	process := c.a.run(t, "cat /run/nginx.pid")
-	c.edit(t, guide.Example{Config: "apps:\n  backup:" + job}.AddTo(config))
+	c.edit(t, guide.Example{Config: "apps:\n" + recipe.job}.AddTo(config))
 	t.Log(c.a.run(t, apply))
 	contains(t, c.a.run(t, "sudo regent trigger backup --wait 2>&1"), "has succeeded on regent@a")
-	t.Log(c.a.run(t, "ls /mnt/backup; sudo regent status"))
+	t.Log(c.a.run(t, "sudo regent status"))
 	equal(t, "the process of nginx", c.a.run(t, "cat /run/nginx.pid"), process)
 
 	t.Log("the job follows a move")
@@ -130,7 +129,7 @@ func (c *cluster) addDataAndBackup(t *testing.T, config string) {
 
 	t.Log("a starts on its backup")
 	c.a.asRoot(t, "regent takeover web --to regent@a")
-	c.a.asRoot(t, "regent stop web; rm -r /srv/www; tar -C /srv -xf /mnt/backup/www-*.tar.gz; regent accept web --on regent@a --yes; regent start web")
+	c.a.asRoot(t, recipe.wholeApp)
 	w.rows = w.rows[:1]
 	w.runsOn(c.a)
 }

@@ -110,8 +110,7 @@ func TestSettingsInDataOfAPackage(t *testing.T) {
 		}
 		c.awaitCalm(t)
 	}
-	const rsync = "rsync -aHAX --delete --checksum --exclude='.regent-stamp-*' "
-	c.a.asRoot(t, rsync+"-R /etc/demo /root/before")
+	c.a.asRoot(t, "regent backup --app u1 /root/before")
 	c.a.asRoot(t, installDeb+"2.deb; regent restart u1")
 	c.b.asRoot(t, installDeb+"2.deb")
 
@@ -126,7 +125,7 @@ func TestSettingsInDataOfAPackage(t *testing.T) {
 	allHave("new format 2 own")
 
 	t.Log("the way back")
-	c.a.asRoot(t, "regent stop u1; "+installDeb+"1.deb; "+rsync+"/root/before/etc/demo/ /etc/demo/; regent start u1")
+	c.a.asRoot(t, "regent stop u1; "+installDeb+"1.deb; regent restore --app u1 /root/before --yes; regent start u1")
 	c.b.asRoot(t, installDeb+"1.deb")
 	c.c.asRoot(t, installDeb+"1.deb")
 	c.c.awaits(t, "test ! -e /etc/demo/own", "")

@@ -11,7 +11,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/regent/regent/bus"
 	"github.com/regent/regent/internal/host/disk"
 	"github.com/regent/regent/manager/internal/storage/dircopy"
 	"github.com/regent/regent/policy"
@@ -20,7 +19,7 @@ import (
 
 // backup is one run of the command.
 type backup struct {
-	cluster bus.Cluster
+	cluster string
 	app     policy.App
 	dir     backupDir
 
@@ -32,7 +31,7 @@ type backup struct {
 
 // BackUp makes a directory one instant of the copied data of an app's group. That instant is from after the call.
 // After an error, the directory has the whole earlier backup, or no note.
-func BackUp(ctx context.Context, cluster bus.Cluster, app policy.App, path string) (appdata.Backup, error) {
+func BackUp(ctx context.Context, cluster string, app policy.App, path string) (appdata.Backup, error) {
 	dir, err := backupDirOf(path)
 	if err != nil {
 		return appdata.Backup{}, err

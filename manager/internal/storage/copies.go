@@ -12,7 +12,6 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"github.com/regent/regent/bus"
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/host/ownsocket"
 	"github.com/regent/regent/manager/internal/storage/dircopy"
@@ -61,7 +60,7 @@ type CopiesSettings struct {
 	Log     *slog.Logger
 
 	// These are for backups and restores.
-	Cluster  bus.Cluster
+	Cluster  string
 	Together func(policy.App) []policy.App           // the app's group by this node's file, or nothing if it has none
 	Mounts   func() []string                         // the paths of all apps' disks
 	Accept   func(context.Context, policy.App) error // does what "regent accept" does, or refuses

@@ -14,7 +14,6 @@ import (
 	"os"
 	"slices"
 
-	"github.com/regent/regent/bus"
 	"github.com/regent/regent/internal/host/disk"
 	"github.com/regent/regent/internal/host/ownsocket"
 	"github.com/regent/regent/manager/internal/storage/dircopy"
@@ -41,8 +40,8 @@ type groupOffer struct {
 	Ended policy.Time `json:"ended,omitempty"`
 }
 
-func socketPrefix(cluster bus.Cluster) string {
-	return fmt.Sprintf("regent-copies/%d/%s/", os.Geteuid(), node.Token(string(cluster)))
+func socketPrefix(cluster string) string {
+	return fmt.Sprintf("regent-copies/%d/%s/", os.Geteuid(), node.Token(cluster))
 }
 
 // serveCommand answers a process of the node's user. Such a process could read and write the data without the node too.
@@ -168,7 +167,7 @@ func (c *Copier) runErrand(ctx context.Context, e errand, conn io.ReadWriter) {
 
 // ask is the command's end. It returns the answer of the first node on this machine that takes the request.
 // The connection ends with ctx.
-func ask(ctx context.Context, cluster bus.Cluster, r request) (net.Conn, *groupOffer, error) {
+func ask(ctx context.Context, cluster string, r request) (net.Conn, *groupOffer, error) {
 	var refusal error
 	for conn := range ownsocket.DialEach(socketPrefix(cluster)) {
 		context.AfterFunc(ctx, func() { _ = conn.Close() })

@@ -10,7 +10,6 @@ import (
 	"os"
 	"slices"
 
-	"github.com/regent/regent/bus"
 	"github.com/regent/regent/internal/host/disk"
 	"github.com/regent/regent/manager/internal/storage/dircopy"
 	"github.com/regent/regent/policy"
@@ -26,7 +25,7 @@ type Restore struct {
 	Places  []int              // see appdata.Backup.Places
 	Flaws   []string           // sentences about the directories that are not as the backup has left them
 
-	cluster bus.Cluster
+	cluster string
 	app     policy.App
 	dir     backupDir
 	note    delivery
@@ -35,7 +34,7 @@ type Restore struct {
 }
 
 // PrepareRestore checks all that it can while the app runs. It changes no data.
-func PrepareRestore(ctx context.Context, cluster bus.Cluster, app policy.App, path string) (*Restore, error) {
+func PrepareRestore(ctx context.Context, cluster string, app policy.App, path string) (*Restore, error) {
 	dir, err := backupDirOf(path)
 	if err != nil {
 		return nil, err

@@ -227,6 +227,31 @@ class Orders(SQLite):
         return self.compare(SQLite("ledger", "wal").audit())
 
 
+class Pair(PostgreSQL):
+    """Each commit goes to PostgreSQL first, and then to SQLite. So SQLite is never ahead, and at most one commit behind."""
+
+    def __init__(self):
+        super().__init__()
+        self.second = SQLite("pair", "wal")
+
+    def create(self):
+        super().create()
+        self.second.create()
+        n = self.audit()
+        if self.second.audit() < n:
+            self.second.commit(n)
+
+    def commit(self, n):
+        super().commit(n)
+        self.second.commit(n)
+
+    def audit(self):
+        n, second = super().audit(), self.second.audit()
+        if n - second not in (0, 1):
+            sys.exit(f"PostgreSQL has {n} commits, and SQLite has {second}")
+        return n
+
+
 def serve_ledger():
     bank = SQLite("ledger", "wal")
     bank.create()
@@ -242,7 +267,7 @@ def serve_ledger():
 def connect(kind, name):
     if kind in ("wal", "delete"):
         return SQLite(name, kind)
-    return {"postgresql": PostgreSQL, "mariadb": MariaDB, "slapd": Slapd, "git": Git, "orders": Orders}[kind]()
+    return {"postgresql": PostgreSQL, "mariadb": MariaDB, "slapd": Slapd, "git": Git, "orders": Orders, "pair": Pair}[kind]()
 
 
 def run(kind, name):

@@ -545,3 +545,21 @@ func TestAReceiverHearsOfAnotherOneThatFailsButNotOfItself(t *testing.T) {
 	n.lasts(newEstate(1).Document, time.Minute)
 	n.got("warning receiver_fails", "ok resolved")
 }
+
+func TestOnlyAStartThatLastsGetsMoreTimeAfterCrashes(t *testing.T) {
+	startsAfter := func(crashes int) *status.Document {
+		return newEstate(1).apps(status.AppStarting, "n2@h").each(func(a *status.App) {
+			a.Restarts = crashes
+			a.LastExit = &status.Exit{Node: "n1@h", Time: policy.Time(crashes), Status: 1}
+		}).Document
+	}
+	n := newNight(t)
+	n.lasts(startsAfter(3), forFailover-LookEvery)
+	n.lasts(newEstate(1).Document, time.Minute)
+	n.got()
+
+	for crashes := range 4 { // each start fails after ten seconds
+		n.lasts(startsAfter(crashes), 10*time.Second)
+	}
+	n.got("critical app_down")
+}

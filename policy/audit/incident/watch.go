@@ -45,10 +45,29 @@ type sighting struct {
 	// The patience depends on the state, as when a start fails. It then counts anew, but never beyond the longest one.
 	patience, longest time.Duration
 	since             time.Time
+
+	// A crash loop changes its state, and so its patience, every few seconds. Its time counts from first.
+	looped   time.Time   // when the app was last seen in a crash loop
+	lastExit policy.Time // of the app, at the last status
 }
 
 func (s *sighting) isDue(now time.Time) bool {
+	if s.looped.Sub(s.first) >= brief {
+		return true
+	}
 	return now.Sub(s.since) >= s.patience || now.Sub(s.first) >= s.longest
+}
+
+// noteCrashes follows an app that is down. A start that lasts may still succeed, so it is no sign of a crash loop.
+func (s *sighting) noteCrashes(a *status.App, now time.Time) {
+	if a.LastExit == nil {
+		return
+	}
+	startLasts := a.State == status.AppStarting && a.LastExit.Time == s.lastExit
+	if a.Restarts > 1 && !startLasts {
+		s.looped = now
+	}
+	s.lastExit = a.LastExit.Time
 }
 
 func (s *sighting) severity() trouble.Severity { return s.trouble.Kind.Severity() }
@@ -141,6 +160,9 @@ func (w *Watch) see(k Key, t trouble.Trouble) {
 		s.since = w.now
 	}
 	s.longest = max(s.longest, patience)
+	if a := w.doc.FindApp(t.App); a != nil && isOutage(t.Kind) {
+		s.noteCrashes(a, w.now)
+	}
 	s.trouble = t
 	s.last = w.now
 	w.present = append(w.present, s)

@@ -2,7 +2,9 @@ package explain
 
 import (
 	"fmt"
+	"os"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -79,5 +81,21 @@ func TestAJobHasTheTroublesOfTheAppThatItFollows(t *testing.T) {
 	}
 	if why := WhyOf(d, d.FindApp("web")); len(why.Troubles.Of(trouble.RehearsalFailed)) != 1 {
 		t.Errorf("why: %s", why.Text())
+	}
+}
+
+// The waiting messages belong to the notifier's name. Only a notifier without --name gets a new name with a new URL.
+func TestTheAdviceForABrokenReceiverFitsThePackagedService(t *testing.T) {
+	unit, err := os.ReadFile("../../packaging/regent-notify.service")
+	if err != nil || !strings.Contains(string(unit), "regent notify --name ") {
+		t.Fatalf("the advice relies on a service with --name: %v", err)
+	}
+	d := onThreeVoters(status.Candidate{Standing: status.StandingPriority}, "web")
+	d.Nodes[0].Monitoring.Refusal = status.Refusal{Host: "h", Error: "403 Forbidden"}
+	advice := Troubles(d).Of(trouble.ReceiverFails)[0].Advice
+	for _, want := range []string{"That service then sends the waiting messages", "without --name"} {
+		if !strings.Contains(advice, want) {
+			t.Errorf("the advice lacks %q: %s", want, advice)
+		}
 	}
 }

@@ -40,9 +40,10 @@ func (f *finder) refusingReceiver() {
 			continue
 		}
 		f.add(trouble.Trouble{
-			Kind:   trouble.ReceiverFails,
-			Text:   fmt.Sprintf("the receiver of regent notify on machine %s takes no messages: %s", refusal.Host, refusal.Error),
-			Advice: "Repair the receiver. Or correct /etc/regent/notify.env on each machine, and run there: systemctl restart regent-notify. A new URL does not get the waiting messages, so read: regent events",
+			Kind: trouble.ReceiverFails,
+			Text: fmt.Sprintf("the receiver of regent notify on machine %s takes no messages: %s", refusal.Host, refusal.Error),
+			Advice: "Repair the receiver. Or correct /etc/regent/notify.env on each machine, and run there: systemctl restart regent-notify. " +
+				"That service then sends the waiting messages. If you run regent notify without --name, a new URL does not get them, so read: regent events",
 		})
 		return
 	}

@@ -41,7 +41,7 @@ func (t takeover) check(o *Order) error {
 	case !o.Before.Quorum.OK, a.State == status.AppStopped && !a.IsOut():
 		return notRunningError(o.Before, a, "takeover")
 	case t.target(o) == "":
-		return failure("takeover", "no other node can run %s", a.Name).WithHint("to see why, run: regent why " + string(a.Name))
+		return failure("takeover", "no other node can run %s%s", a.Name, explain.LacksOf(a)).WithHint("to see why, run: regent why " + string(a.Name))
 	}
 	return nil
 }

@@ -120,6 +120,9 @@ func failOver(d *status.Document, all []Forecast, moving []int, without []node.N
 			if a := &d.Apps[i]; headOf(d, a) != a {
 				all[i] = all[d.Index(headOf(d, a).Name)]
 				all[i].App, all[i].Now = a.Name, a.Node
+				if all[i].Fate == FateMoves && a.Follows == "" {
+					all[i].Reason = whyMayStayDown(d, a, all[i].Then)
+				}
 				load[all[i].Then]++
 			}
 		}
@@ -162,13 +165,7 @@ func failOverApp(d *status.Document, a *status.App, all []Forecast, load map[nod
 	f := Forecast{App: a.Name, Fate: FateMoves, Now: a.Node, Then: next, MinMS: timeoutMS(a), MaxMS: lease.FailoverMax().Milliseconds()}
 	c := a.Candidates[slices.IndexFunc(a.Candidates, func(c status.Candidate) bool { return c.Node == next })]
 	f.LagMS = max(Lag(c).Milliseconds(), copyAgeMS(d, a, next))
-	if !isReady(c) {
-		f.Reason = status.OneLine(candidateWords(c))
-	} else if c.Rehearsal.Failed() {
-		f.Reason = "it has failed its rehearsal: " + status.OneLine(c.Rehearsal.Failure)
-	} else if isPortTaken(d, a, next) {
-		f.Reason = portTakenWords
-	}
+	f.Reason = whyMayStayDown(d, a, next)
 	if first := choose(a, load, without, mayClaim); first != next {
 		f.TriesFirst = first
 	}
@@ -179,6 +176,21 @@ func failOverApp(d *status.Document, a *status.App, all []Forecast, load map[nod
 		f.MinMS, f.MaxMS = max(f.MinMS, all[i].MinMS), max(f.MaxMS, all[i].MaxMS)
 	}
 	return f
+}
+
+// whyMayStayDown says why the app may not start after a failover to the node, or returns "". The node is not ready for any
+// member if one of them lacks something. But a failover starts those that don't need that member.
+func whyMayStayDown(d *status.Document, a *status.App, next node.Name) string {
+	head := headOf(d, a)
+	switch c := head.Candidate(next); {
+	case !isReady(c) && !a.Candidate(next).OthersLack:
+		return status.OneLine(candidateWords(c))
+	case c.Rehearsal.Failed():
+		return "it has failed its rehearsal: " + status.OneLine(c.Rehearsal.Failure)
+	case isPortTaken(d, head, next):
+		return portTakenWords
+	}
+	return ""
 }
 
 // Successors says where the apps of a node would go if they all left it while it stays up. An app that no
@@ -210,7 +222,7 @@ func successorsOf(d *status.Document, of node.Name, loseData bool) map[policy.Ap
 func whyStranded(d *status.Document, a *status.App, of node.Name) (reason string, cause policy.App) {
 	switch b := d.FindApp(headOf(d, a).BlocksDrain[of]); {
 	case b == nil || b == headOf(d, a):
-		return "no other node can run it", a.Name
+		return "no other node can run it" + LacksOf(a), a.Name
 	case b.State == status.AppRunning:
 		return fmt.Sprintf("it starts only after %s, which no other node can run", b.Name), b.Name
 	default:
@@ -259,6 +271,20 @@ func obstaclesOf(a *status.App, without []node.Name) string {
 	var all []string
 	for _, c := range a.Candidates {
 		if !slices.Contains(without, c.Node) {
+			all = append(all, status.OneLine(CandidateSentence(c)))
+		}
+	}
+	if len(all) == 0 {
+		return ""
+	}
+	return " (" + strings.Join(all, "; ") + ")"
+}
+
+// LacksOf says in parentheses which standbys have found that a start would fail, and why. It is empty if none has.
+func LacksOf(a *status.App) string {
+	var all []string
+	for _, c := range a.Candidates {
+		if c.Fault == fault.Untried {
 			all = append(all, status.OneLine(CandidateSentence(c)))
 		}
 	}

@@ -81,7 +81,7 @@ func ForecastFor(d *status.Document, a *status.App, without ...node.Name) *Forec
 // forecastText returns the answer of "regent why --without" for a terminal.
 func (w *Why) forecastText() string {
 	text := fmt.Sprintf("%s\n\nwithout %s:\n  %s\n", w.Now, status.Join(w.Without, " and "), w.Forecast.Sentence())
-	if w.Forecast.Fate == FateMoves {
+	if w.Forecast.Fate == FateMoves && w.Forecast.Reason == "" { // otherwise the sentence has no times
 		text += "  " + DowntimeHelp + "\n"
 	}
 	return text + fmt.Sprintf("  To see all apps, run: regent plan --down %s\n", status.Join(w.Without, ","))

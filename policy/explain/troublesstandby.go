@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/policy/trouble"
 	"github.com/regent/regent/policy/trouble/fault"
@@ -39,14 +38,20 @@ func (f *finder) unableStandbys(a *status.App) {
 	}
 }
 
-// repeatsFailure reports whether an earlier member that runs has the same trouble. A node fails for a whole group.
+// repeatsFailure reports whether another member that runs has the same trouble. A node fails for a whole group. The trouble
+// goes to the first member that would not start there. If all such members are stopped, it goes to the first that runs.
 func (f *finder) repeatsFailure(a *status.App, c status.Candidate) bool {
-	earlier := a.Together[:max(slices.Index(a.Together, a.Name), 0)]
-	hasIt := func(name policy.App) bool {
-		b := f.FindApp(name)
-		return b != nil && b.State == status.AppRunning && b.Candidate(c.Node).Standing == status.StandingFailed
+	if c.Standing != status.StandingFailed || !a.Apart && !c.OthersLack {
+		return false
 	}
-	return a.Apart && c.Standing == status.StandingFailed && slices.ContainsFunc(earlier, hasIt)
+	failed := appsWhere(f.Document, a.Together, func(b *status.App) bool {
+		return b.State == status.AppRunning && b.Candidate(c.Node).Standing == status.StandingFailed
+	})
+	atRisk := appsWhere(f.Document, failed, func(b *status.App) bool { return !b.Candidate(c.Node).OthersLack })
+	if len(atRisk) > 0 {
+		return atRisk[0] != a.Name
+	}
+	return len(failed) > 0 && failed[0] != a.Name
 }
 
 // stateExplains reports whether a standby only lacks stranded state, for which the holder's remark has the cure.

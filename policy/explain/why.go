@@ -420,6 +420,8 @@ func candidateAdvice(c status.Candidate) string {
 		return "Put the file into a directory of the app alone, and name that in data. Then run: regent apply"
 	case c.Standing == status.StandingNoData && c.Fault == fault.Unwritable:
 		return "Let the user of that node write to the directory"
+	case c.Standing == status.StandingFailed && c.Fault == fault.Untried: // nothing has run, so there are no logs
+		return "Repair that on {node}. If this line stays, run: regent reset {app}"
 	case c.Standing == status.StandingFailed && c.Fault == fault.WrongData:
 		return "Put the data there, then run: regent reset {app}. To use what it has, run: regent accept {app} --on {node}"
 	}

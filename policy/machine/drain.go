@@ -11,6 +11,7 @@ import (
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/policy/trouble"
+	"github.com/regent/regent/policy/trouble/fault"
 )
 
 // A drained node gives up its apps, and takes no others. Its local apps stop.
@@ -168,7 +169,26 @@ func (m *facts) refuseDrain(n node.Name, force bool) *Refusal {
 	if obstacle != first {
 		text += ". " + m.startsOnlyAfter(first, obstacle, "is not ready, or can't run without "+string(n))
 	}
+	text += m.lacksOfStandbys(obstacle, n)
 	return refuse(RefuseNowhere, "%s. To see why, run: regent why %s. To stop such apps, add --force", text, obstacle.App)
+}
+
+// lacksOfStandbys continues a refusal with the nodes, other than owner, that have found that a start of the app would fail.
+func (m *facts) lacksOfStandbys(a *app, owner node.Name) (text string) {
+	if a.Spec == nil {
+		return ""
+	}
+	for _, n := range status.Except(a.Spec.Nodes(), []node.Name{owner}) {
+		why, lack := m.whyUnable(a, n)
+		if m.faultOn(a, n, why, lack) == fault.Untried {
+			text += fmt.Sprintf(". %s is not ready: %s", n, status.OneLine(lack))
+		}
+	}
+	isStopped := func(b *app) bool { return m.stoppedMember(b) != nil }
+	if text != "" && slices.ContainsFunc(m.group(a), isStopped) {
+		text += ". A standby needs all members of the group, even stopped ones"
+	}
+	return text
 }
 
 // drainObstacle returns nil if a drain of node n would not stop the app. Otherwise it returns the cause: the app itself, or a dependency.

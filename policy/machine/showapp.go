@@ -73,6 +73,9 @@ func (m *display) appStatus(a *app) status.App {
 		}
 		return s
 	}
+	if s.Error != "" { // a reader does not know which node has answered
+		s.Error = fmt.Sprintf("%s: %s", m.cfg.Self, s.Error)
+	}
 	s.Nodes = a.Spec.Groups
 	if a.Spec.Timeout != policy.Infinite {
 		s.TimeoutMS = new(a.timeout().Milliseconds())

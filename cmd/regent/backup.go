@@ -169,7 +169,7 @@ pauses. First start the nodes, then restore, then start the apps. That never und
 		},
 	}
 	cmd.Flags().StringVar((*string)(&app), "app", "", "bring back the data of `APP` and of its group")
-	cmd.Flags().BoolVar(&force, "force", false, "with --app: use the files although they have changed since the backup")
+	cmd.Flags().BoolVar(&force, "force", false, "with --app: use a backup whose files have changed, or that lacks a directory")
 	cmd.Flags().BoolP("yes", "y", false, "don't ask")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only print what the command would do")
 	t.bind(cmd)

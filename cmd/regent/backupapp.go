@@ -98,6 +98,11 @@ func (t *target) restoreApp(app policy.App, dir string, dryRun, force bool) erro
 			const hint = "fetch the whole backup again, as root, and keep the numbers of its owners. If you have changed its files yourself, as by opening a database, add --force"
 			return failure("restore", "%s", r.Flaws[0]).WithHint(hint)
 		}
+		if len(r.Left) > 0 && !force {
+			left := r.Present[r.Left[0]]
+			return failure("restore", "%s of %s has files, but is not in the backup", left.Path, left.App).
+				WithHint("to keep those files beside the older data of the backup, add --force")
+		}
 		for _, flaw := range r.Flaws {
 			warnf(t.command, "%s", flaw)
 		}
@@ -139,6 +144,9 @@ func (c *client) restoreData(ctx context.Context, r *local.Restore, plan explain
 		done := waitsFor(ctx, remote.Wait{Text: "the restore", Expected: true})
 		failed = r.Do(ctx)
 		done()
+		if errors.Is(failed, local.ErrMayBeRestored) && !r.Holds { // the start would give the present data up for that node's copy
+			return failure("restore", "%w", failed).WithHint("run the command again, and only then: regent start " + string(plan.App))
+		}
 		failed = restoreError(failed)
 	}
 	var printErr error

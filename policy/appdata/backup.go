@@ -40,10 +40,10 @@ type BackupDir struct {
 	Tally
 }
 
-// Tally sums up the regular files of a directory, so that a restore notices a part of a backup. It has only what
+// Tally sums up the files, links and subdirectories of a directory, so that a restore notices a part of a backup. It has only what
 // each program for backups keeps.
 type Tally struct {
-	Files int64  `json:"files"`
+	Files int64  `json:"files"` // the regular ones
 	Bytes int64  `json:"bytes"`
 	Sum   uint64 `json:"sum,string"` // of the paths, sizes, times, owners and modes
 }
@@ -51,7 +51,8 @@ type Tally struct {
 // TalliedFile is what a Tally takes from a file.
 type TalliedFile struct {
 	Path              string // below the directory
-	Size, Seconds     int64  // tar keeps no fractions of a time
+	IsRegular         bool
+	Size, Seconds     int64 // only of a regular file; tar keeps no fractions of a time
 	User, Group, Mode uint32
 }
 
@@ -62,7 +63,9 @@ func (t *Tally) Add(f TalliedFile) {
 		text = binary.LittleEndian.AppendUint64(text, uint64(n))
 	}
 	hash := sha256.Sum256(text)
-	t.Files++
+	if f.IsRegular {
+		t.Files++
+	}
 	t.Bytes += f.Size
 	t.Sum += binary.LittleEndian.Uint64(hash[:])
 }
@@ -77,7 +80,7 @@ func (d BackupDir) Flaw(found Tally) string {
 	case found.Bytes != d.Bytes:
 		return fmt.Sprintf("its files have %d bytes, but the backup has written %d", found.Bytes, d.Bytes)
 	}
-	return "its files have other names, owners, modes or times than the backup has given them"
+	return "its files, links or directories have other names, owners, modes or times than the backup has given them"
 }
 
 // Total adds up all directories.
@@ -128,6 +131,17 @@ func dirsOf(app policy.App, all []GroupDir) (indexes []int) {
 		}
 	}
 	return indexes
+}
+
+// Leftovers returns the indexes of the present directories that have files, but that the backup would not replace.
+// The app would then start on two moments.
+func Leftovers(places []int, hasFiles []bool) (left []int) {
+	for i, has := range hasFiles {
+		if has && !slices.Contains(places, i) {
+			left = append(left, i)
+		}
+	}
+	return left
 }
 
 // RestoreOn returns the node that takes a restore. That is the one with the present data, because it is only there that

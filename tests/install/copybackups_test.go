@@ -61,7 +61,9 @@ func TestCopiesAsBackups(t *testing.T) {
 		case 0:
 			m.despite(t, electing, "sudo regent takeover pair --to regent@"+next.name)
 		case 3:
-			c.withoutPower(t, owner, func(time.Time) { next.awaits(t, "sudo regent why pair | grep -v regent@"+owner.name, "pair runs on") })
+			c.withoutPower(t, owner, func(time.Time) {
+				next.awaits(t, "sudo regent apps | grep '^pair  *running'", "failover from regent@"+owner.name)
+			})
 		}
 		c.awaitCalm(t)
 	}

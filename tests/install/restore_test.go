@@ -119,7 +119,7 @@ const twoDirs = `  one: {command: [sleep, "1001"], data: /srv/one, copy_every: 5
 `
 
 func fillTwoDirs(text string) string {
-	return fmt.Sprintf("for d in one two; do mkdir -p /srv/$d; yes %s | head -n 2000 | split -l 1 -a 4 - /srv/$d/f; done", text)
+	return fmt.Sprintf("for d in one two; do mkdir -p /srv/$d/empty; yes %s | head -n 2000 | split -l 1 -a 4 - /srv/$d/f; done", text)
 }
 
 const textsOfTwoDirs = "cat /srv/one/f* /srv/two/f* | sort | uniq -c | xargs"
@@ -139,7 +139,7 @@ func TestBackupIsWholeOrFails(t *testing.T) {
 	a.fails(t, "sudo regent backup --app three /root/x", "three is no app")
 	a.fails(t, backup+"/srv/one/inside", "an app's data")
 	a.fails(t, "sudo ln -s /srv/two /root/link; "+backup+"/root/link/inside", "an app's data")
-	a.fails(t, "mkdir papers; touch papers/letter; "+backup+"papers", "letter, which no backup")
+	a.fails(t, "mkdir papers; touch papers/letter; "+backup+"papers", "it has letter")
 	equal(t, "the owner of the papers", a.run(t, "stat -c %U papers"), a.run(t, "id -un"))
 	a.fails(t, restore+"papers", "no whole backup")
 	c.c.fails(t, backup+"/root/x", "regent@c is not in the list")
@@ -155,6 +155,12 @@ func TestBackupIsWholeOrFails(t *testing.T) {
 	a.fails(t, "echo mine | sudo tee /root/saved/srv/one/mine; "+backup+"/root/saved", "one/mine, which no backup")
 	a.fails(t, restore+"/root/saved", "2001 files")
 	a.asRoot(t, "rm /root/saved/srv/one/mine")
+	a.fails(t, "sudo rmdir /root/saved/srv/two/empty; "+restore+"/root/saved", "links or directories")
+	a.run(t, backup+"/root/saved")
+
+	t.Log("a restore that meets an obstacle accepts nothing, and starts the group again")
+	a.fails(t, "echo x | sudo tee /srv/two/locked; sudo chattr +i /srv/two/locked; "+restore+"/root/saved", "the data is as it was")
+	a.run(t, "sudo chattr -i /srv/two/locked; sudo rm /srv/two/locked; pgrep -xf 'sleep 1002'")
 
 	t.Log("Ctrl-C keeps the earlier backup")
 	b.run(t, backup+"/root/saved")

@@ -3,7 +3,6 @@ package storage
 // The command's end of a backup. It fetches like a standby, but takes only an instant, and commits it without stamps.
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -80,9 +79,8 @@ func (b *backup) try(ctx context.Context) (none appdata.Backup, _ error) {
 	if _, err := exchange(conn, request{App: b.app}); err != nil {
 		return none, err
 	}
-	at := cmp.Or(group.Ended, fetched.Verdict.At)
 	note := delivery{Covers: group.Covers}
-	note.Backup = appdata.Backup{Schema: appdata.BackupSchema, App: b.app, Time: at.UTC(), Node: group.Node}
+	note.Backup = appdata.Backup{Schema: appdata.BackupSchema, App: b.app, Time: fetched.Verdict.At.UTC(), Node: group.Node}
 	for i, dir := range group.Dirs {
 		m := fetched.Mirrors[i]
 		// Files that were restored to here have new inodes, so the keeper takes them for foreign. The note knows better.
@@ -91,7 +89,7 @@ func (b *backup) try(ctx context.Context) (none appdata.Backup, _ error) {
 		}
 		note.Dirs = append(note.Dirs, appdata.BackupDir{GroupDir: dir, Tally: m.After})
 	}
-	return note.Backup, b.commit(fetched, note)
+	return note.Backup, b.commit(ctx, fetched, note, namesOf(group.Names, fetched.Mirrors))
 }
 
 // open makes the directory ready, at the first try.
@@ -103,6 +101,9 @@ func (b *backup) open(group []appdata.GroupDir) (err error) {
 		return err
 	}
 	if b.lock, err = b.dir.lock(); err != nil {
+		return err
+	}
+	if err := b.dir.distrust(); err != nil {
 		return err
 	}
 	if b.old, err = b.dir.readNote(); err != nil {
@@ -135,9 +136,7 @@ func (b *backup) request(group *groupOffer) dircopy.Request {
 	for _, dir := range group.Dirs {
 		r.Targets = append(r.Targets, dircopy.Target{Path: b.dir.join(dir.Path), NumericIDs: dir.NumericIDs, Mirror: true})
 	}
-	if group.Ended != 0 {
-		return r
-	}
+	// A stopped group needs an instant too, because a person may work on its files.
 	r.Wish = &dircopy.Wish{Within: policy.Duration(time.Millisecond), Waits: true}
 	r.OnlyInstant = true
 	r.Heard = func(v dircopy.Verdict) error {
@@ -149,22 +148,42 @@ func (b *backup) request(group *groupOffer) dircopy.Request {
 	return r
 }
 
-// commit ignores Ctrl-C, because the directory has no note meanwhile.
-func (b *backup) commit(fetched *dircopy.Fetched, note delivery) error {
+// findDropped returns the directories of the earlier backup that the data no longer has.
+func (b *backup) findDropped(ctx context.Context, note delivery) (paths []string, _ error) {
+	for _, old := range b.old.Dirs {
+		path := b.dir.join(old.Path)
+		isKept := func(dir appdata.BackupDir) bool { return appdata.Overlap(dir.Path, old.Path) }
+		if slices.ContainsFunc(note.Dirs, isKept) || disk.Missing(path) {
+			continue
+		}
+		found, err := dircopy.TallyOf(ctx, path)
+		if err != nil {
+			return nil, err
+		}
+		if found != old.Tally {
+			return nil, fmt.Errorf("%s is no longer a part of the app's data, and has changed since the last backup. Move it away", path)
+		}
+		paths = append(paths, path)
+	}
+	return paths, nil
+}
+
+// commit ignores Ctrl-C from the removal of the note on.
+func (b *backup) commit(ctx context.Context, fetched *dircopy.Fetched, note delivery, names []byte) error {
+	dropped, err := b.findDropped(ctx, note)
+	if err != nil {
+		return err
+	}
 	if err := b.dir.removeNote(); err != nil {
 		return err
 	}
-	for _, old := range b.old.Dirs {
-		isKept := func(dir appdata.BackupDir) bool { return appdata.Overlap(dir.Path, old.Path) }
-		if slices.ContainsFunc(note.Dirs, isKept) {
-			continue
-		}
-		if err := os.RemoveAll(b.dir.join(old.Path)); err != nil { // the key data no longer names it
+	for _, path := range dropped {
+		if err := os.RemoveAll(path); err != nil {
 			return err
 		}
 	}
-	if err := fetched.Commit(noStamp, make([][]byte, len(note.Dirs))); err != nil {
+	if err := fetched.Commit(dircopy.NoStamp, make([][]byte, len(note.Dirs))); err != nil {
 		return err
 	}
-	return b.dir.writeNote(note)
+	return b.dir.writeNote(note, names)
 }

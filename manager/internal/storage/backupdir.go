@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/regent/regent/internal/host/disk"
+	"github.com/regent/regent/manager/internal/storage/dircopy"
 	"github.com/regent/regent/policy/appdata"
 )
 
@@ -65,8 +66,8 @@ func (d backupDir) readNote() (note delivery, _ error) {
 	return note, nil
 }
 
-func (d backupDir) writeNote(note delivery) error {
-	if err := disk.Replace(d.join(namesFile), accountNames()); err != nil {
+func (d backupDir) writeNote(note delivery, names []byte) error {
+	if err := disk.Replace(d.join(namesFile), names); err != nil {
 		return err
 	}
 	text, err := json.MarshalIndent(note, "", "  ")
@@ -84,7 +85,8 @@ func (d backupDir) removeNote() error {
 }
 
 // accountNames lists the users and groups that only this machine has. A new machine may give them other numbers.
-func accountNames() (list []byte) {
+func accountNames() string {
+	var list []byte
 	for _, table := range []struct{ kind, file string }{{"uid", "/etc/passwd"}, {"gid", "/etc/group"}} {
 		text, _ := os.ReadFile(table.file) // a container may have none
 		for line := range strings.Lines(string(text)) {
@@ -93,7 +95,48 @@ func accountNames() (list []byte) {
 			}
 		}
 	}
-	return list
+	return string(list)
+}
+
+// namesOf returns the names for the numbers in a backup. The first line with a number counts.
+func namesOf(holder string, mirrors []dircopy.Mirror) (list []byte) {
+	for line := range strings.Lines(holder) {
+		var kind string
+		var number int
+		_, _ = fmt.Sscan(line, &kind, &number) // then no kind fits
+		isKept := func(m dircopy.Mirror) bool {
+			return kind == "uid" && m.SameUsers[number] || kind == "gid" && m.SameGroups[number]
+		}
+		if slices.ContainsFunc(mirrors, isKept) {
+			list = append(list, line...)
+		}
+	}
+	return append(list, accountNames()...)
+}
+
+// distrust takes a directory that another user can write only if it is empty. That user may have prepared a note, and links.
+func (d backupDir) distrust() error {
+	info, err := os.Stat(string(d))
+	if err != nil || disk.Owner(info) == os.Geteuid() && info.Mode().Perm()&0o022 == 0 {
+		return err
+	}
+	if err := d.checkEmpty(); err != nil {
+		return err
+	}
+	if err := d.hide(); err != nil {
+		return err
+	}
+	return d.checkEmpty() // until now, that user could still add files
+}
+
+func (d backupDir) checkEmpty() error {
+	entries, err := os.ReadDir(string(d))
+	for _, entry := range entries {
+		if entry.Name() != "lost+found" {
+			return fmt.Errorf("other users can write to %s, and it has %s. Name an empty directory", d, entry.Name())
+		}
+	}
+	return err
 }
 
 // claim changes nothing if the directory has anything but a backup, which may be an unfinished one.

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/regent/regent/manager/internal/storage/dircopy"
 	"github.com/regent/regent/policy/appdata"
 )
 
@@ -46,6 +47,25 @@ func TestBackupClaimsOnlyItsOwnDirectory(t *testing.T) {
 	}
 }
 
+// Another user could have prepared a note that names a link.
+func TestBackupTrustsNoDirectoryThatOthersCanWrite(t *testing.T) {
+	for files, isRefused := range map[string]bool{"": false, "lost+found/": false, "regent-backup.json": true, ".regent-work/": true} {
+		d := backupDirWith(t, strings.Fields(files)...)
+		must(t, os.Chmod(string(d), 0o777))
+		if err := d.distrust(); (err != nil) != isRefused {
+			t.Errorf("%q: %v", files, err)
+		}
+	}
+}
+
+func TestNamesOfABackupPreferTheHoldersForANumberThatWasKept(t *testing.T) {
+	holder := "uid 105 postgres\nuid 106 unused\ngid 105 ssl\n"
+	kept := []dircopy.Mirror{{SameUsers: map[int]bool{105: true}}}
+	if got := string(namesOf(holder, kept)); got != "uid 105 postgres\n"+accountNames() {
+		t.Errorf("got:\n%s", got)
+	}
+}
+
 // noteOfSchema1 must open in each later release.
 const noteOfSchema1 = `{"schema": 1, "app": "web", "time": "2027-01-10T02:54:40.484Z", "node": "regent@a",
 	"dirs": [{"app": "web", "name": "/srv/www", "path": "/srv/www", "numeric_ids": true, "files": 1, "bytes": 6, "sum": "5452063982847706511"}],
@@ -60,7 +80,7 @@ func TestNoteOfABackup(t *testing.T) {
 	note, err := read(noteOfSchema1)
 	must(t, err)
 	var found appdata.Tally
-	found.Add(appdata.TalliedFile{Path: "index.html", Size: 6, Seconds: 1_800_000_000, User: 33, Group: 33, Mode: 0o644})
+	found.Add(appdata.TalliedFile{Path: "index.html", IsRegular: true, Size: 6, Seconds: 1_800_000_000, User: 33, Group: 33, Mode: 0o644})
 	if !note.Vouches("/srv/www", found) || !note.Dirs[0].NumericIDs || note.Time.Unix() != 1799549680 || note.Covers[0].Parents[0].Mode != 0o755 {
 		t.Errorf("got %+v, and the files have %+v", note, found)
 	}

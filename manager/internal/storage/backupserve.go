@@ -26,9 +26,7 @@ func (c *Copier) serveBackup(ctx context.Context, conn io.ReadWriter) error {
 	if err != nil {
 		return refuse(conn, err)
 	}
-	if begin.Ended == 0 && data.PauseMax == 0 {
-		return refuse(conn, errors.New("the group has copy_pause: 0s, so regent takes no instant while it runs. Remove that key, or stop the group first"))
-	}
+	begin.Names = accountNames()
 	if err := send(conn, offer{Group: &begin.groupOffer}); err != nil {
 		return err
 	}
@@ -63,9 +61,6 @@ func (c *Copier) seeGroup(ctx context.Context, head Data) (s groupSight, _ error
 	if len(s.Dirs) == 0 {
 		return s, fmt.Errorf("no directory of the data exists on %s", s.Node)
 	}
-	if appdata.AreFinal(s.stamps) && !c.isHeld() {
-		s.Ended = c.node.Stamps.now()
-	}
 	return s, nil
 }
 
@@ -94,14 +89,11 @@ func (s *groupSight) add(ctx context.Context, member *Copier) error {
 	return nil
 }
 
-// confirm fails if the files that have travelled may not be from one moment.
+// confirm fails if the data has been replaced since s.
 func (s groupSight) confirm(end groupSight) error {
 	if len(s.stamps) != len(end.stamps) || !slices.Equal(s.Dirs, end.Dirs) {
 		return errors.New("the directories have changed during the backup")
 	}
-	stamps, err := appdata.Confirm(s.stamps, end.stamps)
-	if err == nil && s.Ended != 0 && (end.Ended == 0 || !appdata.AreFinal(stamps)) {
-		return errAppStarted
-	}
+	_, err := appdata.Confirm(s.stamps, end.stamps)
 	return err
 }

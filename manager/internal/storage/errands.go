@@ -32,12 +32,16 @@ const (
 
 // groupOffer has the copied data of a group on one node.
 type groupOffer struct {
-	Node   node.Name          `json:"node"`
-	Dirs   []appdata.GroupDir `json:"dirs"`
-	Covers []dircopy.Cover    `json:"covers,omitempty"` // only for a backup, one for each directory
+	Node node.Name          `json:"node"`
+	Dirs []appdata.GroupDir `json:"dirs"`
 
-	// Ended is the node's time if no member runs, and all have left their final stamps. A backup then needs no instant.
-	Ended policy.Time `json:"ended,omitempty"`
+	// These are only for a backup.
+	Covers []dircopy.Cover `json:"covers,omitempty"` // one for each directory
+	Names  string          `json:"names,omitempty"`  // see accountNames
+
+	// These are only for a restore.
+	HasFiles []bool `json:"has_files,omitempty"` // for each directory
+	Holds    bool   `json:"holds,omitempty"`     // the node has the present data of all members
 }
 
 func socketPrefix(cluster string) string {
@@ -189,6 +193,10 @@ func exchange[M message](conn io.ReadWriter, m M) (*groupOffer, error) {
 	if err := send(conn, m); err != nil {
 		return nil, fmt.Errorf("the connection to the node broke: %w", err)
 	}
+	return awaitAnswer(conn)
+}
+
+func awaitAnswer(conn io.Reader) (*groupOffer, error) {
 	o, err := receive[offer](conn)
 	switch {
 	case err != nil:

@@ -24,6 +24,8 @@ type Restore struct {
 	Present []appdata.GroupDir // on that node
 	Places  []int              // see appdata.Backup.Places
 	Flaws   []string           // sentences about the directories that are not as the backup has left them
+	Left    []int              // see appdata.Leftovers
+	Holds   bool               // the node has the present data, and not only a copy
 
 	cluster string
 	app     policy.App
@@ -76,6 +78,8 @@ func (r *Restore) prepare(ctx context.Context) (err error) {
 	if r.Places, err = r.Backup.Places(r.Present); err != nil {
 		return err
 	}
+	r.Left = appdata.Leftovers(r.Places, group.HasFiles)
+	r.Holds = group.Holds
 	if r.found, err = r.tally(ctx); err != nil {
 		return err
 	}
@@ -107,7 +111,7 @@ func (r *Restore) tally(ctx context.Context) (all []appdata.Tally, _ error) {
 }
 
 // ErrMayBeRestored is wrapped by an error after which the node may have completed the restore all the same.
-var ErrMayBeRestored = errors.New("the group has either all of its old data, or all of the backup")
+var ErrMayBeRestored = errors.New("the restore may have happened all the same")
 
 // Do replaces the data of a group that is stopped. The next start is on that data, and so on r.Node.
 func (r *Restore) Do(ctx context.Context) error {
@@ -129,6 +133,9 @@ func (r *Restore) Do(ctx context.Context) error {
 		sources = append(sources, dircopy.Source{Path: r.dir.join(dir.Path), Names: r.dir.join(namesFile)})
 	}
 	if err := dircopy.Serve(sending, conn, sources, dircopy.NewCamera(dircopy.CameraSettings{})); err != nil {
+		return cmp.Or(context.Cause(ctx), err)
+	}
+	if _, err := awaitAnswer(conn); err != nil {
 		return cmp.Or(context.Cause(ctx), err)
 	}
 	found, err := r.tally(ctx)

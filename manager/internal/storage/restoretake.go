@@ -22,9 +22,6 @@ type delivery struct {
 	Covers []dircopy.Cover `json:"covers"` // one for each directory
 }
 
-// noStamp is a name for Commit that no stamp has. A restore leaves the stamps alone, because the acceptance outranks them.
-const noStamp = appdata.FilePrefix + ".none"
-
 var errStartedMeanwhile = errors.New("a member of the group has started")
 
 func (c *Copier) takeRestore(ctx context.Context, conn io.ReadWriter) error {
@@ -57,7 +54,13 @@ func (c *Copier) takeRestore(ctx context.Context, conn io.ReadWriter) error {
 		c.log.Warn("a restore has failed, and has changed no data", "cause", err)
 		return errors.Join(err, dircopy.Abort(conn, fmt.Errorf("on %s, %w", c.node.Self, err)))
 	}
-	if _, err := receive[request](conn); err != nil {
+	if err := fetched.FindObstacle(); err != nil { // before the acceptance, which a failure would not undo
+		return refuse(conn, fmt.Errorf("on %s, %w", c.node.Self, err))
+	}
+	if err := send(conn, offer{Group: group}); err != nil {
+		return err
+	}
+	if err := awaitConsent(ctx, conn); err != nil {
 		return err
 	}
 	if err := c.commitRestore(ctx, fetched, len(r.Targets)); err != nil {
@@ -67,12 +70,21 @@ func (c *Copier) takeRestore(ctx context.Context, conn io.ReadWriter) error {
 	return send(conn, offer{Group: group})
 }
 
+// awaitConsent ends with ctx, because a command that is suspended must not keep a start waiting.
+func awaitConsent(ctx context.Context, conn io.Reader) error {
+	var err error
+	if !async.Receive(ctx, async.Go(func() { _, err = receive[request](conn) })) {
+		return context.Cause(ctx)
+	}
+	return err
+}
+
 // restoreTargets returns the group's directories on this node, and a target for each.
 func (c *Copier) restoreTargets(ctx context.Context) (*groupOffer, []dircopy.Target, error) {
 	if err := dircopy.Check(); err != nil {
 		return nil, nil, err
 	}
-	group := &groupOffer{Node: c.node.Self}
+	group := &groupOffer{Node: c.node.Self, Holds: true}
 	var targets []dircopy.Target
 	for _, app := range c.present().Group {
 		member := c.node.Of(app)
@@ -87,6 +99,8 @@ func (c *Copier) restoreTargets(ctx context.Context) (*groupOffer, []dircopy.Tar
 		if err != nil {
 			return nil, nil, err
 		}
+		report := appdata.Judge(own.Record, c.node.Self, own.Found)
+		group.Holds = group.Holds && report.Holds && report.State == appdata.Fit
 		except := member.spareDatabases(ctx, data, own.Places) // the log of a database must not outlive its main file
 		for i, place := range own.Places {
 			found := own.Found[i]
@@ -100,6 +114,7 @@ func (c *Copier) restoreTargets(ctx context.Context) (*groupOffer, []dircopy.Tar
 				return nil, nil, err
 			}
 			group.Dirs = append(group.Dirs, appdata.GroupDir{App: app, Name: found.Name, Path: place.Path})
+			group.HasFiles = append(group.HasFiles, !found.Empty)
 			targets = append(targets, dircopy.Target{Path: place.Path, Unique: true, Except: except})
 		}
 	}
@@ -167,7 +182,7 @@ func (c *Copier) commitRestore(ctx context.Context, fetched *dircopy.Fetched, ta
 		}
 	}
 	return c.replace(func() error {
-		err := fetched.Commit(noStamp, make([][]byte, targets))
+		err := fetched.Commit(dircopy.NoStamp, make([][]byte, targets)) // the acceptance outranks the stamps
 		c.recovered.Store(err == nil)
 		return err
 	})

@@ -48,6 +48,20 @@ func (f *Fetched) Commit(stampName string, stamps [][]byte) error {
 	}))
 }
 
+// FindObstacle returns the error with which a Commit with [NoStamp] would fail before it changes anything.
+func (f *Fetched) FindObstacle() error {
+	k := f.keeper
+	j := journal{StampName: NoStamp, Time: time.Now(), Changes: f.changes}
+	return orFull(k.alone(context.Background(), func() error {
+		for _, c := range j.Changes {
+			if err := k.at(c, func(s *site) error { return s.prepareStamp(j, c, nil) }); err != nil {
+				return err
+			}
+		}
+		return nil
+	}))
+}
+
 func (k *Keeper) commit(j journal, stamps [][]byte) error {
 	oneStep := len(j.Changes) == 1 && !j.Changes[0].Files
 	for i, c := range j.Changes {
@@ -83,6 +97,9 @@ func (k *Keeper) recover() error {
 	}
 	if err == nil {
 		err = k.carryOut(j)
+	}
+	if err != nil && j.StampName == NoStamp { // nothing else keeps an app from half of these files
+		return fmt.Errorf("the last restore can't be completed: %w. Fix that first", err)
 	}
 	if err != nil {
 		return fmt.Errorf("the last copy can't be completed: %w. Fix that, or give the copy up by removing %s", err, k.file(journalFile))

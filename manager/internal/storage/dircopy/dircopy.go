@@ -96,10 +96,16 @@ type Target struct {
 	Mirror     bool           // the commit sets nothing aside, so look at Fetched.Mirrors first
 }
 
+// NoStamp is a name for Commit that no stamp has. With it, the targets keep the stamps that they have.
+const NoStamp = appdata.FilePrefix + ".none"
+
 // Mirror says what a commit does to a target.
 type Mirror struct {
 	Before, After appdata.Tally
 	Foreign       string // a file that the commit deletes, although no earlier copy is known to have brought it
+
+	// These owners have kept the holder's numbers, perhaps because this machine lacks their names.
+	SameUsers, SameGroups map[int]bool
 }
 
 // Request describes one copy.

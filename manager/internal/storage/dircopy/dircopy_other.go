@@ -93,4 +93,5 @@ func (*Keeper) NotedDatabase() Database                                         
 func (*Keeper) Recover() error                                                  { return nil }
 func (*Keeper) Settle(context.Context) error                                    { return nil }
 func (*Keeper) DropSpares(context.Context) error                                { return nil }
+func (*Fetched) FindObstacle() error                                            { return Check() }
 func (*Fetched) Commit(string, [][]byte) error                                  { return Check() }

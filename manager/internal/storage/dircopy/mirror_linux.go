@@ -10,13 +10,16 @@ import (
 )
 
 func tally(t *appdata.Tally, path string, v version) {
-	if !v.isRegular() {
-		return
+	f := appdata.TalliedFile{Path: path, User: uint32(v.user()), Group: uint32(v.group()), Mode: uint32(v.mode)}
+	switch {
+	case v.isRegular():
+		f.IsRegular = true
+		f.Size = v.size
+		f.Seconds = time.Unix(0, v.mtime).Unix()
+		t.Add(f)
+	case v.isDir(), v.hasContent(): // programs for backups leave sockets out
+		t.Add(f)
 	}
-	t.Add(appdata.TalliedFile{
-		Path: path, Size: v.size, Seconds: time.Unix(0, v.mtime).Unix(),
-		User: uint32(v.user()), Group: uint32(v.group()), Mode: v.permissions(),
-	})
 }
 
 // TallyOf sums up the files that Serve would list.
@@ -26,6 +29,11 @@ func TallyOf(ctx context.Context, path string) (sum appdata.Tally, _ error) {
 		return sum, about(path, err)
 	}
 	defer root.close()
+	v, err := root.stat("")
+	if err != nil {
+		return sum, about(path, err)
+	}
+	tally(&sum, top, v)
 	_, err = walk(root, skipping(), func(f found) error {
 		tally(&sum, f.path, f.version)
 		return ctx.Err()
@@ -44,10 +52,17 @@ func (f *fetch) mirrored() (Mirror, error) {
 	if !f.isMirror {
 		return Mirror{}, nil
 	}
-	m := Mirror{Foreign: f.foreign}
+	m := Mirror{Foreign: f.foreign, SameUsers: map[int]bool{}, SameGroups: map[int]bool{}}
 	err := f.plan.each(func(e entry) error {
 		tally(&m.Before, e.path, e.ours)
-		tally(&m.After, e.path, e.committed().ours)
+		after := e.committed().ours
+		tally(&m.After, e.path, after)
+		if after.exists() && after.user() == e.theirs.user() {
+			m.SameUsers[after.user()] = true
+		}
+		if after.exists() && after.group() == e.theirs.group() {
+			m.SameGroups[after.group()] = true
+		}
 		return nil
 	})
 	return m, err

@@ -78,7 +78,7 @@ Both need a quorum.`,
 				if err := saveBackup(args[0], append(text, '\n')); err != nil {
 					return err
 				}
-				return printf(cmd, "wrote %s: %s of cluster %s\n", args[0], status.Counted(len(b.Keys), "key"), b.Cluster)
+				return printf(cmd, "wrote %s: %s of cluster %s. It has no data of apps; for that, add --app APP\n", args[0], status.Counted(len(b.Keys), "key"), b.Cluster)
 			})
 		},
 	}

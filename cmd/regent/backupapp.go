@@ -31,6 +31,9 @@ func (t *target) checkDataArguments(app policy.App, dir string) error {
 	if dir == "-" || dir == "" {
 		return usage(title(t.command), "with --app, the backup is a directory. Name one, such as /var/backups/%s", app)
 	}
+	if info, err := os.Stat(dir); err == nil && !info.IsDir() {
+		return usage(title(t.command), "%s is a file, but with --app the backup is a directory. Name a directory", dir)
+	}
 	if t.server != "" || t.context != "" {
 		return usage(title(t.command), "with --app, the command uses the node on this machine. Leave out --server and --context")
 	}
@@ -95,7 +98,7 @@ func (t *target) restoreApp(app policy.App, dir string, dryRun, force bool) erro
 		}
 		defer r.Close()
 		if len(r.Flaws) > 0 && !force {
-			const hint = "fetch the whole backup again, as root, and keep the numbers of its owners. If you have changed its files yourself, as by opening a database, add --force"
+			const hint = "fetch the whole backup again into an empty directory, as root, and keep the numbers of its owners. If you have changed its files yourself, as by opening a database, add --force"
 			return failure("restore", "%s", r.Flaws[0]).WithHint(hint)
 		}
 		if len(r.Left) > 0 && !force {

@@ -115,7 +115,7 @@ func (b Backup) Places(present []GroupDir) ([]int, error) {
 		isOnlyOne := len(own) == 1 && len(dirsOf(d.App, saved)) == 1 // a path may differ between nodes
 		switch {
 		case len(own) == 0:
-			return nil, fmt.Errorf("the backup has data of %s, which is no app with copy_every in this group", d.App)
+			return nil, fmt.Errorf("the backup has data of %s, but this group has no such member with copy_every. Check --app and the directory", d.App)
 		case i < 0 && !isOnlyOne:
 			return nil, fmt.Errorf("the backup has %s, but the key data of %s does not name it. Add it there, and apply the file", d.Name, d.App)
 		}

@@ -25,7 +25,7 @@ func TestPlacesOfABackup(t *testing.T) {
 		{"db:/a", "db:/other", "[0]"},
 		{"db:/a", "db:/b db:/c", "does not name it"},
 		{"db:/a db:/b", "db:/a", "does not name it"},
-		{"db:/a", "web:/a", "no app with copy_every"},
+		{"db:/a", "web:/a", "no such member"},
 	} {
 		var b Backup
 		for _, dir := range groupDirs(c.saved) {

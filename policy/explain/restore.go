@@ -41,7 +41,7 @@ func RestoreOf(d *status.Document, a *status.App, n node.Name) Restore {
 		if slices.Contains(runs, a.Name) {
 			r.Start = a.Name
 		}
-		r.Lines = append(r.Lines, fmt.Sprintf("regent stops %s, and starts again on %s.", status.ListOf(runs), n))
+		r.Lines = append(r.Lines, fmt.Sprintf("regent stops %s for that. The next start is on %s, and follows at once.", status.ListOf(runs), n))
 	}
 	if a.DataOn != "" && a.DataOn != n {
 		r.Lines = append(r.Lines, fmt.Sprintf("%s has the present data, but does not answer. When it is back, it sets that data aside.", a.DataOn))

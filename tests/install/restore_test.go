@@ -136,7 +136,7 @@ func TestBackupIsWholeOrFails(t *testing.T) {
 
 	t.Log("refusals")
 	a.fails(t, "regent backup --app one /tmp/mine", "sudo")
-	a.fails(t, "sudo regent backup --app three /root/x", "three is no app")
+	a.fails(t, "sudo regent backup --app three /root/x", `no app "three"`)
 	a.fails(t, backup+"/srv/one/inside", "an app's data")
 	a.fails(t, "sudo ln -s /srv/two /root/link; "+backup+"/root/link/inside", "an app's data")
 	a.fails(t, "mkdir papers; touch papers/letter; "+backup+"papers", "it has letter")

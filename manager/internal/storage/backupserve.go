@@ -41,7 +41,7 @@ func (c *Copier) serveBackup(ctx context.Context, conn io.ReadWriter) error {
 		err = begin.confirm(end)
 	}
 	if err != nil {
-		return refuse(conn, fmt.Errorf("%w. Run the command again", err))
+		return refuse(conn, fmt.Errorf("%w. The app may have moved meanwhile, so run the command again. If the app keeps crashing, stop it first", err))
 	}
 	return send(conn, offer{Group: &end.groupOffer})
 }

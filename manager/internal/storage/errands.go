@@ -74,7 +74,7 @@ func (c *Copies) route(ctx context.Context, r request) (head *Copier, to node.Na
 	members := slices.Concat([]policy.App{r.App}, c.Together(r.App))
 	i := slices.IndexFunc(members, func(app policy.App) bool { return all[app].Every > 0 })
 	if i < 0 {
-		return nil, "", fmt.Errorf("%s is no app with the key copy_every on %s, and is in no group with one", r.App, c.Self)
+		return nil, "", fmt.Errorf("%s has no app %q that has copy_every, or whose group has. To see the apps, run: regent apps", c.Self, r.App)
 	}
 	head = c.Of(all[members[i]].Group[0])
 	steering := c.Steering(head.app)

@@ -5,10 +5,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/regent/regent/internal/lazy"
 )
 
 // All accounts share one JetStream, and its rarely used parts are not safe against a hostile client.
@@ -17,14 +18,14 @@ import (
 // you add an entry, read what nats-server does with it.
 
 // allowedRequest matches the subjects of the requests that a client may send to the servers.
-var allowedRequest = regexp.MustCompile(`^(\$SYS\.REQ\.USER\.INFO|\$JS\.FC|\$JS(\.regent)?\.API\.(INFO|DIRECT\.GET` +
+var allowedRequest = lazy.Compile(`^(\$SYS\.REQ\.USER\.INFO|\$JS\.FC|\$JS(\.regent)?\.API\.(INFO|DIRECT\.GET` +
 	`|STREAM\.(CREATE|UPDATE|NAMES|LIST|INFO|DELETE|PURGE|MSG\.GET|MSG\.DELETE)` +
 	`|CONSUMER\.(CREATE|DURABLE\.CREATE|NAMES|LIST|INFO|DELETE|MSG\.NEXT)))(\.|$)`)
 
 // allowedAck matches the subject of a JetStream acknowledgement, in its short and its long form. The
 // first number is the delivery count. It must be in a safe range, because the server uses it as an
 // index.
-var allowedAck = regexp.MustCompile(`^\$JS\.ACK(\.[^.]+\.[^.]+){1,2}\.[1-9]\d{0,8}(\.\d{1,15}){2}\.\d{1,19}\.\d{1,15}$`)
+var allowedAck = lazy.Compile(`^\$JS\.ACK(\.[^.]+\.[^.]+){1,2}\.[1-9]\d{0,8}(\.\d{1,15}){2}\.\d{1,19}\.\d{1,15}$`)
 
 // allowedFields are the allowed JSON fields of requests about streams, consumers and messages. All
 // other fields must be empty.
@@ -78,9 +79,9 @@ func (m *message) allow() error {
 
 // serverSubject matches the subjects on which servers listen, and patterns that could expand to such a
 // subject.
-var serverSubject = regexp.MustCompile(`^(\$JS|\$SYS|\$NRG|_R_\.|_GR_\.|[*>+|](\.|$))`)
+var serverSubject = lazy.Compile(`^(\$JS|\$SYS|\$NRG|_R_\.|_GR_\.|[*>+|](\.|$))`)
 
-var eventSubject = regexp.MustCompile(`^regent\.[^.]+\.event\.`)
+var eventSubject = lazy.Compile(`^regent\.[^.]+\.event\.`)
 
 // errTarget refuses a reply or delivery subject on which the servers listen. With such a subject, a
 // client could make the server send a request to itself, and that request would bypass the filter.
@@ -101,7 +102,7 @@ func checkHeaders(headers []byte) error {
 }
 
 // ackWord is the first word of an acknowledgement. JSON may follow, except after +TERM.
-var ackWord = regexp.MustCompile(`^(?s:\+TERM.*|[-+][A-Z]{2,3} ?)`)
+var ackWord = lazy.Compile(`^(?s:\+TERM.*|[-+][A-Z]{2,3} ?)`)
 
 func (m *message) sanitizeBody() error {
 	word := ackWord.Find(m.body)
@@ -180,7 +181,7 @@ func checkNumber(name string, value json.Number) error {
 }
 
 // placeholder finds the parts of a subject that the server fills in. They can make a subject huge.
-var placeholder = regexp.MustCompile(`\$[^A-Za-z]|\{`)
+var placeholder = lazy.Compile(`\$[^A-Za-z]|\{`)
 
 func checkText(name, text string) error {
 	switch {

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,6 +15,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/nats-io/nats-server/v2/server"
+
+	"github.com/regent/regent/internal/lazy"
 )
 
 // nats-server 2.15 accepts malformed subjects and headers from a client, and forwards them to other
@@ -143,7 +144,7 @@ type message struct {
 	headers, body  []byte
 }
 
-var headerBlock = regexp.MustCompile(`^NATS/1\.0( \d{3}[ \w]*)?\r\n([!-9;-~]+:[^\r\n]*\r\n)*\r\n$`)
+var headerBlock = lazy.Compile(`^NATS/1\.0( \d{3}[ \w]*)?\r\n([!-9;-~]+:[^\r\n]*\r\n)*\r\n$`)
 
 func (f *filter) readMessage(subjects []string, headerSize, totalSize string) (*message, error) {
 	headers, headerErr := strconv.ParseUint(headerSize, 10, 32)

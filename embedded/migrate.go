@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"time"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/regent/regent/embedded/internal/natsd/migrate"
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/host/disk"
+	"github.com/regent/regent/internal/lazy"
 )
 
 // This file opens a data directory of the first release. Only its marker has an identity.
@@ -22,7 +22,7 @@ import (
 const convertingFormat = 0
 
 // firstIdentity matches the names of the cluster's account and of the system account.
-var firstIdentity = regexp.MustCompile(`^(A[A-Z2-7]{55})\.(A[A-Z2-7]{55})$`)
+var firstIdentity = lazy.Compile(`^(A[A-Z2-7]{55})\.(A[A-Z2-7]{55})$`)
 
 // convertFirstRelease does nothing unless the data directory is this server's, and is from the first release.
 func (o *Options) convertFirstRelease(ctx context.Context) error {

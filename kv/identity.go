@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/lazy"
 	"github.com/regent/regent/policy"
 )
 
@@ -32,7 +32,7 @@ type identityRecord struct {
 	valid bool // false: the key is absent, deleted or unreadable
 }
 
-var fingerprint = regexp.MustCompile(`^([0-9a-f]{16})?$`)
+var fingerprint = lazy.Compile(`^([0-9a-f]{16})?$`)
 
 func parseIdentity(m message) (r identityRecord) {
 	extra, err := policy.DecodeObject(m.value(), &r)

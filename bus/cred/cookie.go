@@ -9,13 +9,13 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
-	"regexp"
 	"runtime"
 	"slices"
 	"strings"
 	"unicode"
 
 	"github.com/regent/regent/internal/host/disk"
+	"github.com/regent/regent/internal/lazy"
 )
 
 // Errors about cookies. They are wrapped with details.
@@ -37,7 +37,7 @@ const (
 const randomPrefix = "regent-"
 
 // randomForm matches 256 bits: in base64 as regent writes them, or in hexadecimal.
-var randomForm = regexp.MustCompile(`^(?:` + randomPrefix + `[A-Za-z0-9_-]{43}|[0-9a-fA-F]{64})$`)
+var randomForm = lazy.Compile(`^(?:` + randomPrefix + `[A-Za-z0-9_-]{43}|[0-9a-fA-F]{64})$`)
 
 // Cookie is the secret that all nodes of a cluster share.
 type Cookie struct {

@@ -5,11 +5,12 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"syscall"
+
+	"github.com/regent/regent/internal/lazy"
 )
 
 // checkGroup returns nil if the group's right to read a secret lets no other user read it.
@@ -45,7 +46,7 @@ func checkGroup(f *os.File, info fs.FileInfo) error {
 	return nil
 }
 
-var directoryService = regexp.MustCompile(`(?m)^group:.*\b(sss|ldap|winbind|nis)\b`)
+var directoryService = lazy.Compile(`(?m)^group:.*\b(sss|ldap|winbind|nis)\b`)
 
 // otherMember returns a member of a group who is neither root nor this user, or "".
 func otherMember(passwd, group, uid, gid string) string {

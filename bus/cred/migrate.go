@@ -1,9 +1,9 @@
 package cred
 
 import (
-	"regexp"
-
 	"golang.org/x/crypto/argon2"
+
+	"github.com/regent/regent/internal/lazy"
 )
 
 // The cookies of the first release.
@@ -16,9 +16,9 @@ func (c Cookie) FirstFingerprint() string {
 
 var (
 	// firstForm matches a cookie of the first release: 256 bits in base64, without randomPrefix.
-	firstForm = regexp.MustCompile(`^[A-Za-z0-9_-]{42}[AEIMQUYcgkosw048]$`)
+	firstForm = lazy.Compile(`^[A-Za-z0-9_-]{42}[AEIMQUYcgkosw048]$`)
 	// words matches a text in which each capital begins a word, or which has only capitals.
-	words = regexp.MustCompile(`^(?:(?:[A-Z][a-z][a-z_-]|[^A-Z])*.?|[^a-z]*)$`)
+	words = lazy.Compile(`^(?:(?:[A-Z][a-z][a-z_-]|[^A-Z])*.?|[^a-z]*)$`)
 )
 
 // madeByFirstRelease reports whether the first release may have generated a cookie. It refuses words, few different

@@ -8,12 +8,12 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 	"unicode"
 
+	"github.com/regent/regent/internal/lazy"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/audit"
@@ -304,7 +304,7 @@ func CleanUser(text string) string {
 	return text[:min(len(text), userMax)]
 }
 
-var notInUser = regexp.MustCompile(`[^A-Za-z0-9._@-]`)
+var notInUser = lazy.Compile(`[^A-Za-z0-9._@-]`)
 
 func checkOptionalApp(r Request) error {
 	if r.App == "" {

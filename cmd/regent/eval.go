@@ -5,13 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/lazy"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
@@ -86,10 +86,10 @@ type evalReader struct {
 }
 
 // evalToken matches module:function, an atom, any other character, or the end.
-var evalToken = regexp.MustCompile(`^\s*([a-z]\w*:\w+|[a-z][\w@]*|'[^']*'|.?)`)
+var evalToken = lazy.Compile(`^\s*([a-z]\w*:\w+|[a-z][\w@]*|'[^']*'|.?)`)
 
 // evalAtom matches the tokens that are atoms, with or without quotes.
-var evalAtom = regexp.MustCompile(`^([a-z]|'[^']*')`)
+var evalAtom = lazy.Compile(`^([a-z]|'[^']*')`)
 
 func (r *evalReader) next() string {
 	m := evalToken.FindStringSubmatchIndex(r.expr[r.end:])

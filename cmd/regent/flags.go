@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/regent/regent/internal/lazy"
 	"github.com/regent/regent/manager/remote"
 )
 
@@ -45,7 +45,7 @@ func withHelp(cmd *cobra.Command, err *remote.Error) *remote.Error {
 }
 
 // flagsInUse matches the end of a usage line, from its first flag on.
-var flagsInUse = regexp.MustCompile(` [\[(]?-.*`)
+var flagsInUse = lazy.Compile(` [\[(]?-.*`)
 
 // argumentsOf returns the check of a command's arguments. Unless Args is set, the words of the usage line
 // decide: APP is required, [APP] is optional, and FILE… or [ARG...] may be repeated.

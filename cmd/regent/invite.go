@@ -8,13 +8,13 @@ import (
 	"encoding/base64"
 	"fmt"
 	"os"
-	"regexp"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"github.com/regent/regent/internal/lazy"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/config/tree"
 )
@@ -47,7 +47,7 @@ type invitation struct{ cookie, file []byte }
 
 const tokenPrefix = "regent-invite."
 
-var tokenForm = regexp.MustCompile(`regent-invite\.([\w-]*)\.?([\w-]*)\.?[0-9a-f]{0,16}`) // also of a cut token; printError hides it
+var tokenForm = lazy.Compile(`regent-invite\.([\w-]*)\.?([\w-]*)\.?[0-9a-f]{0,16}`) // also of a cut token; printError hides it
 
 // token ends with a checksum, which also shows that a paste is complete.
 func (i invitation) token() string {
@@ -57,7 +57,7 @@ func (i invitation) token() string {
 
 // mailMarks matches what mail puts into a token: tags and entities of HTML, bytes of quoted-printable, colours, initials
 // before a quote, and any character that no token has, such as a line break or the > of a reply.
-var mailMarks = regexp.MustCompile(`(?m)</?[a-zA-Z]{1,10}(?: [^<>\n]*|/)?>|&#?\w+;|=[0-9A-F]{2}|\x1b\[[0-9;]*m|^[ \t>]*[A-Z]\pL{0,15}> |[^\w.-]`)
+var mailMarks = lazy.Compile(`(?m)</?[a-zA-Z]{1,10}(?: [^<>\n]*|/)?>|&#?\w+;|=[0-9A-F]{2}|\x1b\[[0-9;]*m|^[ \t>]*[A-Z]\pL{0,15}> |[^\w.-]`)
 
 // typedAgain undoes the typography of word processors, and quoted-printable for the punctuation of a token.
 var typedAgain = strings.NewReplacer("\u2010", "-", "\u2011", "-", "\u2013", "--", "\u2014", "--", "=2E", ".", "=2D", "-", "=5F", "_")

@@ -5,7 +5,6 @@ package main
 
 import (
 	"context"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/regent/regent/internal/lazy"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
@@ -105,7 +105,7 @@ func offer(cmd *cobra.Command, placeholder, typed string) (names []string, _ cob
 }
 
 // harmlessWord keeps a forged status from giving commands to the shell.
-var harmlessWord = regexp.MustCompile(`^[\w@.:-]+$`)
+var harmlessWord = lazy.Compile(`^[\w@.:-]+$`)
 
 // replaceHosts replaces each host name by the only node on that host. It leaves every other word to the checks of the command.
 func replaceHosts(cmd *cobra.Command, args []string) {

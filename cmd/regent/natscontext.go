@@ -8,13 +8,13 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/synadia-io/orbit.go/natscontext"
 
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/internal/lazy"
 )
 
 // contextPath returns the file in which the nats CLI keeps the context with this name.
@@ -63,7 +63,7 @@ func loadContext(name string) (s natscontext.Settings, path string, err error) {
 }
 
 // secretElsewhere matches the references that only the nats CLI can resolve.
-var secretElsewhere = regexp.MustCompile(`^((nsc|op|env|file)://|data:)`)
+var secretElsewhere = lazy.Compile(`^((nsc|op|env|file)://|data:)`)
 
 // withContext fills in the settings that no flag has set. It takes the context's login unless hasLogin is true.
 func withContext(a cred.Access, name string, hasLogin bool) (cred.Access, error) {

@@ -4,13 +4,13 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"regexp"
 	"strings"
 	"sync"
 
 	"github.com/spf13/cobra"
 
 	"github.com/regent/regent/internal/host/journal"
+	"github.com/regent/regent/internal/lazy"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/policy/trouble"
@@ -67,7 +67,7 @@ func sanitizerFor(w io.Writer, asJSON bool) func(string) string {
 	return status.PlainText
 }
 
-var colourOrControl = regexp.MustCompile(`\x1b\[[0-9;]*m|[\p{Cc}\p{Cf}]`)
+var colourOrControl = lazy.Compile(`\x1b\[[0-9;]*m|[\p{Cc}\p{Cf}]`)
 
 // keepOnlyColours replaces control characters, except tabs and colours. After a coloured line it resets the
 // colour.

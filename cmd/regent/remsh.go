@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -15,6 +14,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/regent/regent/bus/proc"
+	"github.com/regent/regent/internal/lazy"
 )
 
 const shellHelp = `NAME [ARG...]         run a function and print what it returns
@@ -142,7 +142,7 @@ func completePrefix(s string, names []string) string {
 }
 
 // firstWord matches a word in single quotes, a JSON string, or a word without a leading quote.
-var firstWord = regexp.MustCompile(`^(?:'([^']*)'|("(?:[^"\\]|\\.)*"|[^'"][^ ]*))`)
+var firstWord = lazy.Compile(`^(?:'([^']*)'|("(?:[^"\\]|\\.)*"|[^'"][^ ]*))`)
 
 // splitLine splits a line at its spaces. It removes single quotes, but a JSON string keeps its
 // double quotes.

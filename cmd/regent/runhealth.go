@@ -4,9 +4,9 @@ import (
 	"encoding/json"
 	"os"
 	"os/exec"
-	"regexp"
 	"strings"
 
+	"github.com/regent/regent/internal/lazy"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
 )
@@ -53,7 +53,7 @@ func parseHealth(text string) (policy.Check, error) {
 	return check, nil
 }
 
-var plainProgram = regexp.MustCompile(`^[\w./-]+$`)
+var plainProgram = lazy.Compile(`^[\w./-]+$`)
 
 // findInShell fails if a line that begins with this word can't run.
 func findInShell(word string) error {

@@ -9,7 +9,6 @@ import (
 	"net"
 	"os"
 	"os/signal"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -17,6 +16,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/bus"
+	"github.com/regent/regent/internal/lazy"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/manager/local/samehost"
 	"github.com/regent/regent/manager/singleton/campaign"
@@ -39,7 +39,7 @@ type peer struct {
 	host string // an IPv6 address has no brackets
 }
 
-var notInLabel = regexp.MustCompile(`[^A-Za-z0-9_-]`)
+var notInLabel = lazy.Compile(`[^A-Za-z0-9_-]`)
 
 // node returns the name of the peer's node. All names are short, because a cluster can't mix short and long names.
 func (p peer) node() node.Name {

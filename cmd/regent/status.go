@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/regent/regent/internal/lazy"
 	"github.com/regent/regent/manager/remote"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
@@ -293,7 +293,7 @@ func pidText(pid int) string {
 }
 
 // pseudoVersion matches the version that Go gives to a build between two releases.
-var pseudoVersion = regexp.MustCompile(`^(?:v0\.0\.0-|(.*-)(?:0\.))\d{14}-([0-9a-f]{7})[0-9a-f]{5}`)
+var pseudoVersion = lazy.Compile(`^(?:v0\.0\.0-|(.*-)(?:0\.))\d{14}-([0-9a-f]{7})[0-9a-f]{5}`)
 
 // shortVersion leaves out the date of a build, and shortens its commit.
 func shortVersion(version string) string { return pseudoVersion.ReplaceAllString(version, "$1$2") }

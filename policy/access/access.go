@@ -7,11 +7,11 @@ package access
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/regent/regent/internal/lazy"
 	"github.com/regent/regent/policy"
 )
 
@@ -92,7 +92,7 @@ var (
 // CookieHolder is the name that the history shows for a person who has used the cookie.
 const CookieHolder = "cookie"
 
-var validName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._@-]{0,63}$`)
+var validName = lazy.Compile(`^[A-Za-z0-9][A-Za-z0-9._@-]{0,63}$`)
 
 // loginsMax keeps the record of all logins much smaller than the largest value of the store.
 const loginsMax = 1000

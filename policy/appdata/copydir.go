@@ -1,9 +1,10 @@
 package appdata
 
 import (
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/regent/regent/internal/lazy"
 )
 
 // Which directories does regent refuse to copy? A copy replaces a directory on each standby,
@@ -33,7 +34,7 @@ var (
 
 	regents = strings.Fields(`/etc/regent /var/lib/regent /run/regent /var/run/regent`)
 
-	dockerVolume = regexp.MustCompile(`^/var/lib/docker/([0-9.]+/)?volumes/[^/]+/_data(/|$)`)
+	dockerVolume = lazy.Compile(`^/var/lib/docker/([0-9.]+/)?volumes/[^/]+/_data(/|$)`)
 )
 
 // CheckDir returns why dir can't be copied, or "".

@@ -6,10 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
+
+	"github.com/regent/regent/internal/lazy"
 )
 
 // Except has patterns as in .gitignore. Paths are relative to a directory of the data. The zero value leaves nothing out.
@@ -47,12 +48,12 @@ func (e Except) LeavesOut(file string, isDir bool) bool {
 // pattern is the directory of the database. A name of eight digits is more likely a date.
 // Both ends of a copy must have the same table, so a further file belongs into layouts.
 var databaseLogs = []struct {
-	log  *regexp.Regexp
+	log  *lazy.Regexp
 	main string // a file that the database has in that directory
 }{
-	{regexp.MustCompile(`^(|.*/)pg_wal(/|$)`), "PG_VERSION"},
-	{regexp.MustCompile(`^(|.*/)(#innodb_redo(/|$)|(ib_logfile\d+|aria_log(_control|\.\d+))$)`), "ibdata1"},
-	{regexp.MustCompile(`^(|.*/)\d{6,7}\.log$`), "CURRENT"},
+	{lazy.Compile(`^(|.*/)pg_wal(/|$)`), "PG_VERSION"},
+	{lazy.Compile(`^(|.*/)(#innodb_redo(/|$)|(ib_logfile\d+|aria_log(_control|\.\d+))$)`), "ibdata1"},
+	{lazy.Compile(`^(|.*/)\d{6,7}\.log$`), "CURRENT"},
 }
 
 // isLogOfDatabase reports whether a file has commits. A pattern such as *.log is not meant for it, and the copy would be damaged.

@@ -4,9 +4,10 @@ package appdata
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/regent/regent/internal/lazy"
 )
 
 // Link is a symbolic link in an app's data.
@@ -17,11 +18,11 @@ type Link struct {
 }
 
 // Each machine has its own settings, programs, logs and caches. Debian's packages link to them from their data.
-var ofEachMachine = regexp.MustCompile(
+var ofEachMachine = lazy.Compile(
 	`^/(boot|nix|proc|run|snap|sys|var/(cache|lock|log|run)|(usr/(local/)?)?(etc|include|s?bin|lib(32|64|exec)?|share))(/|$)`)
 
 // A link to a missing file in these places, or with such a name, is left from a program that has ended.
-var ofOneRun = regexp.MustCompile(`^(/dev/shm|/tmp|/var/tmp)/|\.(lock|pid|sock|socket)$`)
+var ofOneRun = lazy.Compile(`^(/dev/shm|/tmp|/var/tmp)/|\.(lock|pid|sock|socket)$`)
 
 // Leaves reports whether the link may lead to data outside of the given directories, which have no links in their paths.
 // A target that could not be data, such as /tmp as a whole, does not count.

@@ -7,9 +7,10 @@ package appdata
 
 import (
 	"path"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/regent/regent/internal/lazy"
 )
 
 // Launch is how a command or a unit starts an app.
@@ -20,22 +21,22 @@ type Launch struct {
 }
 
 var (
-	userNumber = regexp.MustCompile(`^[1-9]\d*$`)
-	comment    = regexp.MustCompile(`(?m)(^|[ \t])#.*`)
-	separator  = regexp.MustCompile("[;&|()`\n]")
-	inShell    = regexp.MustCompile(`^\S*sh -[a-z]*c `)
+	userNumber = lazy.Compile(`^[1-9]\d*$`)
+	comment    = lazy.Compile(`(?m)(^|[ \t])#.*`)
+	separator  = lazy.Compile("[;&|()`\n]")
+	inShell    = lazy.Compile(`^\S*sh -[a-z]*c `)
 	unquote    = strings.NewReplacer("\\\n", " ", `"`, "", `'`, "")
 
 	// These run a program that is among their later words.
-	wrapper = regexp.MustCompile(`^((a|ba|da|k|z)?sh|env|exec|nohup|(io)?nice|chrt|taskset|timeout|setsid|stdbuf|flock|prlimit|tini|dumb-init|` +
+	wrapper = lazy.Compile(`^((a|ba|da|k|z)?sh|env|exec|nohup|(io)?nice|chrt|taskset|timeout|setsid|stdbuf|flock|prlimit|tini|dumb-init|` +
 		`sudo|su|runuser|setpriv|gosu|su-exec|chroot|if|then|elif|else|while|until|do|!|\{)$`)
 
 	// The group is the user to whom a wrapper changes.
-	changesUser = regexp.MustCompile(`(?:^|[ /])(?:setpriv .*?--reuid[= ]|chroot .*?--userspec[= ]|(?:gosu|su-exec) |` +
+	changesUser = lazy.Compile(`(?:^|[ /])(?:setpriv .*?--reuid[= ]|chroot .*?--userspec[= ]|(?:gosu|su-exec) |` +
 		`(?:sudo|runuser) (?:-\S+ )*?(?:-u ?|--user[= ])#?|(?:su|runuser) (?:-s \S+ |-\S* )*)([^\s:-][^\s:]*)`)
 
-	startsContainer = regexp.MustCompile(`^(?i)\$?\{?((podman|docker|nerdctl|runc|crun)\}?(-compose)?( \S+)* (run|start|up|play)|systemd-nspawn)( |$)`)
-	entersContainer = regexp.MustCompile(`^\S+ (compose |container )?exec `)
+	startsContainer = lazy.Compile(`^(?i)\$?\{?((podman|docker|nerdctl|runc|crun)\}?(-compose)?( \S+)* (run|start|up|play)|systemd-nspawn)( |$)`)
+	entersContainer = lazy.Compile(`^\S+ (compose |container )?exec `)
 )
 
 // IsRoot reports whether the commands start as root.
@@ -116,7 +117,7 @@ func (l Launch) Files() (files []string) {
 	return files
 }
 
-var shebang = regexp.MustCompile(`^#!.*\b(a|ba|da|k|z)?sh\b`)
+var shebang = lazy.Compile(`^#!.*\b(a|ba|da|k|z)?sh\b`)
 
 // IsShellScript reports whether a file with this name and text is one.
 func IsShellScript(name, text string) bool {

@@ -2,10 +2,10 @@ package candidate
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 	"unicode/utf8"
 
+	"github.com/regent/regent/internal/lazy"
 	"github.com/regent/regent/policy/node"
 )
 
@@ -17,8 +17,8 @@ const (
 
 var (
 	// hostAndPort also matches a URL without a path.
-	hostAndPort = regexp.MustCompile(`^(?:[a-z]+://)?([A-Za-z0-9_.-]+|\[[0-9A-Fa-f:.]+\])(?::([0-9]{1,5}))?/?$`)
-	notInHost   = regexp.MustCompile(`[^A-Za-z0-9_.-]+`)
+	hostAndPort = lazy.Compile(`^(?:[a-z]+://)?([A-Za-z0-9_.-]+|\[[0-9A-Fa-f:.]+\])(?::([0-9]{1,5}))?/?$`)
+	notInHost   = lazy.Compile(`[^A-Za-z0-9_.-]+`)
 )
 
 // ReplicaNode checks the field Self of a Cluster with Conn, and returns the name that the tools show for this replica.

@@ -7,18 +7,18 @@ import (
 	"cmp"
 	"fmt"
 	"net/netip"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/regent/regent/internal/lazy"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config/tree"
 	"github.com/regent/regent/policy/node"
 )
 
 // looksNumeric matches what is meant as an IPv4 address. No name in DNS ends with a number.
-var looksNumeric = regexp.MustCompile(`^[\d.]+$|^(\d+\.){3}\w{1,3}$|\.\d+$`)
+var looksNumeric = lazy.Compile(`^[\d.]+$|^(\d+\.){3}\w{1,3}$|\.\d+$`)
 
 // warnAboutAddress takes an IP address or the name of a host.
 func (d *decoder) warnAboutAddress(at Position, host string) {

@@ -3,10 +3,10 @@ package config
 import (
 	"fmt"
 	"math"
-	"regexp"
 	"strconv"
 	"strings"
 
+	"github.com/regent/regent/internal/lazy"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config/tree"
 )
@@ -17,12 +17,12 @@ const (
 )
 
 var (
-	bandwidthParts = regexp.MustCompile(`^(\d+(?:\.\d+)?)\pZ*((?i:[kmg]i?)?)(.*)$`)
-	maybeThousands = regexp.MustCompile(`^[1-9]\d{0,2}\.\d{3}$`)
+	bandwidthParts = lazy.Compile(`^(\d+(?:\.\d+)?)\pZ*((?i:[kmg]i?)?)(.*)$`)
+	maybeThousands = lazy.Compile(`^[1-9]\d{0,2}\.\d{3}$`)
 
 	// People write "mb/s" and "mbps" for both bits and bytes, so neither pattern has them.
-	inBytes = regexp.MustCompile(`^(?i:[kmg]i?)?(Bps|(B|(?i:bytes?))(?i:/s|/sec))$`)
-	inBits  = regexp.MustCompile(`^([kKMG]?bps|(?i:([kmg]i?)?bits?(/s|/sec)?))$`)
+	inBytes = lazy.Compile(`^(?i:[kmg]i?)?(Bps|(B|(?i:bytes?))(?i:/s|/sec))$`)
+	inBits  = lazy.Compile(`^([kKMG]?bps|(?i:([kmg]i?)?bits?(/s|/sec)?))$`)
 
 	unitPrefixes = map[string]float64{"": 1, "k": 1e3, "m": 1e6, "g": 1e9, "ki": 1 << 10, "mi": 1 << 20, "gi": 1 << 30}
 )

@@ -4,9 +4,10 @@ package config
 
 import (
 	"path"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/regent/regent/internal/lazy"
 )
 
 // call is a word of a command that may be a program, with the words that follow it.
@@ -19,17 +20,17 @@ func (c call) program() string { return path.Base(c.word) }
 
 var (
 	// A wrapper runs the command that follows its options.
-	wrappers = regexp.MustCompile(`^((a|ba|da|k|z|fi)?sh|env|exec|command|eval|nohup|(io)?nice|chrt|taskset|time(out)?|setsid|stdbuf|unshare|` +
+	wrappers = lazy.Compile(`^((a|ba|da|k|z|fi)?sh|env|exec|command|eval|nohup|(io)?nice|chrt|taskset|time(out)?|setsid|stdbuf|unshare|` +
 		`sudo|doas|pkexec|su|runuser|setpriv|prlimit|busybox|tini|dumb-init|catatonit|sshpass|xargs|if|then|elif|else|while|until|do|!|\{|` +
 		`flock|chroot|gosu|su-exec|` + rareWrappers + `)$`)
-	takesOperand = regexp.MustCompile(`^(flock|chroot|gosu|su-exec|setuidgid|setlock|sg)$`) // a file or a user comes before the command
-	changesUser  = regexp.MustCompile(`^(sudo|doas|pkexec|su|runuser|sg)$`)
-	userFlag     = regexp.MustCompile(`^(-[A-Za-z]*[ug]|--user|--group)$`)
-	scriptFlag   = regexp.MustCompile(`^(-[a-z]*c[a-z]*|-S|--command)$`)
-	noProgram    = regexp.MustCompile(`^(?:(--?\w[\w-]*|\d?[<>]+)$|$|[-\d<>]|&>|\w+=)`) // an option, a redirection, a number or a variable; the group may take a value
-	shellToken   = regexp.MustCompile(`(?s)#[^\n]*|(?:"(?:\\.|[^"\\])*"|'[^']*'|\\.|[<>]&|[^\s;&|()"'\x60])+|[;&|()\x60\n]`)
-	quoting      = regexp.MustCompile(`(?s)'([^']*)'|"((?:\\.|[^"\\])*)"|\\\n|\\(.)`)
-	substitution = regexp.MustCompile(`\$\([^()]*\)`)
+	takesOperand = lazy.Compile(`^(flock|chroot|gosu|su-exec|setuidgid|setlock|sg)$`) // a file or a user comes before the command
+	changesUser  = lazy.Compile(`^(sudo|doas|pkexec|su|runuser|sg)$`)
+	userFlag     = lazy.Compile(`^(-[A-Za-z]*[ug]|--user|--group)$`)
+	scriptFlag   = lazy.Compile(`^(-[a-z]*c[a-z]*|-S|--command)$`)
+	noProgram    = lazy.Compile(`^(?:(--?\w[\w-]*|\d?[<>]+)$|$|[-\d<>]|&>|\w+=)`) // an option, a redirection, a number or a variable; the group may take a value
+	shellToken   = lazy.Compile(`(?s)#[^\n]*|(?:"(?:\\.|[^"\\])*"|'[^']*'|\\.|[<>]&|[^\s;&|()"'\x60])+|[;&|()\x60\n]`)
+	quoting      = lazy.Compile(`(?s)'([^']*)'|"((?:\\.|[^"\\])*)"|\\\n|\\(.)`)
+	substitution = lazy.Compile(`\$\([^()]*\)`)
 )
 
 const rareWrappers = `sg|chpst|setuidgid|setlock|chronic|numactl|systemd-cat|systemd-inhibit|watch`

@@ -4,12 +4,12 @@ package config
 
 import (
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 	"unicode"
 
+	"github.com/regent/regent/internal/lazy"
 	"github.com/regent/regent/policy/config/tree"
 )
 
@@ -29,11 +29,11 @@ const (
 	storageLenMax = 1024 // bytes
 )
 
-var volumeName = regexp.MustCompile(`^((container:)?\w[\w.-]*|[\w.-]+:/\PC*)$`)
+var volumeName = lazy.Compile(`^((container:)?\w[\w.-]*|[\w.-]+:/\PC*)$`)
 
 const colonHint = "Docker's form SOURCE:TARGET does not work here. Name only the directory on the machine, or the volume of a Compose project"
 
-var notOnePath = regexp.MustCompile(`[*?$]|[, ]/`)
+var notOnePath = lazy.Compile(`[*?$]|[, ]/`)
 
 // storages returns the field for one Storage or a list. It sorts them.
 func storages(dst *[]Storage) field {
@@ -149,8 +149,8 @@ func (d *decoder) checkData(c *Config) {
 }
 
 var (
-	plainInYAML = regexp.MustCompile(`^[a-zA-Z/][\w./-]*$`)
-	wordOfYAML  = regexp.MustCompile(`(?i)^(y|n|yes|no|on|off|true|false|null)$`)
+	plainInYAML = lazy.Compile(`^[a-zA-Z/][\w./-]*$`)
+	wordOfYAML  = lazy.Compile(`(?i)^(y|n|yes|no|on|off|true|false|null)$`)
 )
 
 // StorageLine returns a key with its entries, as a line for a YAML file.

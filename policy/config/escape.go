@@ -4,9 +4,10 @@ package config
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/regent/regent/internal/lazy"
 )
 
 // Escape is a program that hands its work to processes that regent can't kill. Empty: there is none.
@@ -22,7 +23,7 @@ func (e Escape) effect() string {
 // KeepsGuests reports whether the program is a daemon whose containers or virtual machines outlive it.
 func (e Escape) KeepsGuests() bool { return guestKeepers.MatchString(string(e)) }
 
-var guestKeepers = regexp.MustCompile(`^(dockerd(-rootless\.sh)?|containerd|crio|cri-dockerd|kubelet|k[03]s|rke2|libvirtd|virt(qemu|lxc|xen)d|lxd|incusd)$`)
+var guestKeepers = lazy.Compile(`^(dockerd(-rootless\.sh)?|containerd|crio|cri-dockerd|kubelet|k[03]s|rke2|libvirtd|virt(qemu|lxc|xen)d|lxd|incusd)$`)
 
 // EscapeHint says what to do instead, if no key fits the program better.
 const EscapeHint = "run the program itself, or use podman run --cgroups=split. A node also has the keys unit and user: see docs/services.md"
@@ -82,7 +83,7 @@ func FindEscapeInUnit(main, helpers [][]string) (e Escape, barsStart bool) {
 	return e, barsStart
 }
 
-var detached = regexp.MustCompile(`^(-[itP]*d[itP]*|--detach|--wait)$`)
+var detached = lazy.Compile(`^(-[itP]*d[itP]*|--detach|--wait)$`)
 
 // detaches stops at the command for the container, which has options of its own. That is the first word that follows the image.
 func (c call) detaches() bool {
@@ -114,7 +115,7 @@ func (c call) leavesContainer() bool {
 	return c.hasVerb("start") || c.hasVerb("run", "up") && c.detaches()
 }
 
-var rarePrograms = regexp.MustCompile(`^(` + rareWrappers + `|run0|autossh|invoke-rc\.d|pm2|ctr|lxc|incus|lxc-(attach|execute)|pct|qm|VBoxManage|vboxmanage)$`)
+var rarePrograms = lazy.Compile(`^(` + rareWrappers + `|run0|autossh|invoke-rc\.d|pm2|ctr|lxc|incus|lxc-(attach|execute)|pct|qm|VBoxManage|vboxmanage)$`)
 
 // isRare reports whether a node starts a unit with this call, whatever follows it. Such a unit may run today.
 func (c call) isRare() bool {
@@ -172,7 +173,7 @@ func (c call) escape() Escape {
 	return ""
 }
 
-var ownCgroup = regexp.MustCompile(`--cgroups[= ]split( |$)`)
+var ownCgroup = lazy.Compile(`--cgroups[= ]split( |$)`)
 
 // handsOver reports whether the call makes a daemon start some work.
 func (c call) handsOver() bool {
@@ -229,8 +230,8 @@ func (c call) hasVerb(verbs ...string) bool {
 const sshValueFlags = "BbcDEeFIiJLlmOoPpQRSWw"
 
 var (
-	noSession   = regexp.MustCompile(`(?i)^SessionType[= ]+none$`)
-	redirection = regexp.MustCompile(`^\d?>+(.*)`) // of the output; the input could be a script
+	noSession   = lazy.Compile(`(?i)^SessionType[= ]+none$`)
+	redirection = lazy.Compile(`^\d?>+(.*)`) // of the output; the input could be a script
 )
 
 // runsRemotely reports whether ssh with these arguments starts a program on the other machine. Without a command, that is a

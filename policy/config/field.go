@@ -2,12 +2,12 @@ package config
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/regent/regent/internal/lazy"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config/tree"
 	"github.com/regent/regent/policy/node"
@@ -143,7 +143,7 @@ func optionalInteger(dst *int, low, high int) field {
 	return integer(dst, low, high).printIfUnset(func() bool { return *dst == 0 }, "")
 }
 
-var bytesPattern = regexp.MustCompile(`^(\d+(?:\.\d+)?) ?(?:([KMGT])I?)?B?$`)
+var bytesPattern = lazy.Compile(`^(\d+(?:\.\d+)?) ?(?:([KMGT])I?)?B?$`)
 
 // byteCount returns the field for a size such as 512M. M, MB and MiB all mean 1024 K.
 func byteCount(dst *policy.Bytes, least policy.Bytes) field {

@@ -2,25 +2,25 @@ package config
 
 // Erlang people have more files than sys.config. Their syntax errors would not say what is wrong.
 
-import "regexp"
+import "github.com/regent/regent/internal/lazy"
 
 // foreignFile is a kind of file that is easily taken for regent's configuration.
 type foreignFile struct {
-	name, text *regexp.Regexp // either one tells the kind
+	name, text *lazy.Regexp // either one tells the kind
 	kind, hint string
 }
 
 var foreignFiles = []foreignFile{
 	{
-		regexp.MustCompile(`\.app(\.src)?$`), regexp.MustCompile(`(?m)^\s*\{\s*application\s*,`),
+		lazy.Compile(`\.app(\.src)?$`), lazy.Compile(`(?m)^\s*\{\s*application\s*,`),
 		"the .app file of an OTP application", "regent reads a sys.config or a YAML file. To run a release as an app, see docs/erlang.md",
 	},
 	{
-		regexp.MustCompile(`(^|[/.])vm\.args(\.\w+)?$`), regexp.MustCompile(`(?m)^-(s?name|setcookie)[ \t]`),
+		lazy.Compile(`(^|[/.])vm\.args(\.\w+)?$`), lazy.Compile(`(?m)^-(s?name|setcookie)[ \t]`),
 		"a vm.args file with flags of the Erlang VM", "it stays in your release. To run that as an app, see docs/erlang.md",
 	},
 	{
-		regexp.MustCompile(`\.exs$`), regexp.MustCompile(`(?m)^(import Config|use Mix\.Config|defmodule )`),
+		lazy.Compile(`\.exs$`), lazy.Compile(`(?m)^(import Config|use Mix\.Config|defmodule )`),
 		"an Elixir script (.exs)", "regent does not run Elixir's settings. To run a release as an app, see docs/erlang.md",
 	},
 }

@@ -4,11 +4,11 @@ package config
 
 import (
 	"errors"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/regent/regent/internal/lazy"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config/tree"
 )
@@ -111,7 +111,7 @@ func defaultToLocalhost(_ *decoder, v *tree.Value) {
 	}
 }
 
-var webAddress = regexp.MustCompile(`^https?://([^\s/?#]*@)?(\[[^\s/]+\]|[^\s/?#:@]+)(:\d{1,5})?([/?#]\S*)?$`)
+var webAddress = lazy.Compile(`^https?://([^\s/?#]*@)?(\[[^\s/]+\]|[^\s/?#:@]+)(:\d{1,5})?([/?#]\S*)?$`)
 
 func httpURL(dst *string) field {
 	return bind(dst, "URL", quoteIfSet, func(d *decoder, v tree.Value, what string) string {

@@ -3,10 +3,10 @@ package config
 // This file warns about values that regent reads in another way than their author may expect.
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/regent/regent/internal/lazy"
 	"github.com/regent/regent/policy/config/tree"
 	"github.com/regent/regent/policy/node"
 )
@@ -14,7 +14,7 @@ import (
 const noShellHint = `there is no shell: write each argument by itself, or ["/bin/sh", "-c", "..."]`
 
 // shellSyntax matches ${NAME}, and $NAME or ~ as a part of a path.
-var shellSyntax = regexp.MustCompile(`\$\{|(^|[:/])\$[A-Z_]+([:/]|$)|(^|:)~(\w*/|$)`)
+var shellSyntax = lazy.Compile(`\$\{|(^|[:/])\$[A-Z_]+([:/]|$)|(^|:)~(\w*/|$)`)
 
 // warnAboutExpansion does not quote the value, which may be a secret.
 func warnAboutExpansion(d *decoder, v *tree.Value) {

@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/regent/regent/internal/lazy"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config/tree"
 	"github.com/regent/regent/policy/resource/drbd"
@@ -91,12 +91,12 @@ func mounts(dst *[]Mount) field {
 }
 
 var (
-	deviceName = regexp.MustCompile(`^(/[^/]|(PART)?(UUID|LABEL)=.)`)
-	systemPath = regexp.MustCompile(`^/((proc|sys)(/.*)?|boot|dev|etc|run|tmp|usr|var|var/lib|(usr/)?(s?bin|lib|lib64))?$`)
+	deviceName = lazy.Compile(`^(/[^/]|(PART)?(UUID|LABEL)=.)`)
+	systemPath = lazy.Compile(`^/((proc|sys)(/.*)?|boot|dev|etc|run|tmp|usr|var|var/lib|(usr/)?(s?bin|lib|lib64))?$`)
 	// With these options, mount(8) does something other than mounting the device itself.
-	foreignOption = regexp.MustCompile(`(?:^|,)(r?bind|move|remount|loop|offset|sizelimit|nofail)(?:$|[,=])`)
+	foreignOption = lazy.Compile(`(?:^|,)(r?bind|move|remount|loop|offset|sizelimit|nofail)(?:$|[,=])`)
 	// The kernel gives these names in the order in which it finds the disks.
-	numberedDevice = regexp.MustCompile(`^/dev/((s|v|xv)d[a-z]+\d*|nvme\d+n\d+(p\d+)?|dm-\d+)$`)
+	numberedDevice = lazy.Compile(`^/dev/((s|v|xv)d[a-z]+\d*|nvme\d+n\d+(p\d+)?|dm-\d+)$`)
 )
 
 // skipsJournal returns the option with which a writable mount would not replay the journal, or "".

@@ -2,10 +2,10 @@ package config
 
 import (
 	"encoding/json"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/regent/regent/internal/lazy"
 	"github.com/regent/regent/policy/config/tree"
 )
 
@@ -62,7 +62,7 @@ func convert[T, U any](list []T, f func(T) U) []U {
 }
 
 var (
-	plainString = regexp.MustCompile(`^[A-Za-z/][\w@./-]*$`)
+	plainString = lazy.Compile(`^[A-Za-z/][\w@./-]*$`)
 	yamlWords   = []string{"true", "false", "null", "yes", "no", "on", "off", "y", "n", "infinity"}
 )
 

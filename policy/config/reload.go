@@ -7,10 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/regent/regent/internal/lazy"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 )
@@ -40,7 +40,7 @@ type Change struct {
 	Detail string `json:"detail,omitempty"` // the values, or for Unusable a cause that Advice lacks; may contain secrets, and must not leave the machine
 }
 
-var secretKeys = regexp.MustCompile(`^cookies$|^nats$|env$|\.(args|command|cleanup|announce|ready|health|eligible)\b`)
+var secretKeys = lazy.Compile(`^cookies$|^nats$|env$|\.(args|command|cleanup|announce|ready|health|eligible)\b`)
 
 // ForLog returns Detail, unless it may have a secret. Logs are often sent to other machines.
 func (c Change) ForLog() string {

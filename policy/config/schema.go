@@ -5,10 +5,10 @@ package config
 import (
 	"cmp"
 	"encoding/json"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/regent/regent/internal/lazy"
 	"github.com/regent/regent/policy"
 )
 
@@ -49,7 +49,7 @@ func (f field) defaultText() string {
 	return cmp.Or(f.usual, strings.TrimSuffix(f.print(), "[]"))
 }
 
-var markdownLink = regexp.MustCompile(`\[([^]]+)\]\([^)]+\)`)
+var markdownLink = lazy.Compile(`\[([^]]+)\]\([^)]+\)`)
 
 func plainText(markdown string) string {
 	return strings.ReplaceAll(markdownLink.ReplaceAllString(markdown, "$1"), "`", "")

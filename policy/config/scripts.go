@@ -5,9 +5,10 @@ package config
 import (
 	"cmp"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/regent/regent/internal/lazy"
 )
 
 // ProgramsIn returns the words of a command that may name a program or a script.
@@ -17,11 +18,11 @@ func ProgramsIn(command []string) []string {
 
 var (
 	// aroundWork matches what may follow the work in a script, or wait for it.
-	aroundWork = regexp.MustCompile(`^(if|then|elif|else|fi|while|until|for|do|done|case|esac|[{}\[!:]|main|set|cd|export|` +
+	aroundWork = lazy.Compile(`^(if|then|elif|else|fi|while|until|for|do|done|case|esac|[{}\[!:]|main|set|cd|export|` +
 		`echo|printf|logger|exit|trap|kill|rm|wait|sleep|tail|journalctl|exec|true)$`)
 	// besideWork matches a substitution, the rest of a pipe, a redirection that looks like the end of a command, and a label of "case".
-	besideWork = regexp.MustCompile(`(?m)\$\([^()]*\)|\s\|\s[^;&\n]*|\s&>+\s*\S+|(^\s*|;;\s*|\sin\s+)[\w*|"'-]+\)`)
-	loopEnd    = regexp.MustCompile(`\bdone\b`)
+	besideWork = lazy.Compile(`(?m)\$\([^()]*\)|\s\|\s[^;&\n]*|\s&>+\s*\S+|(^\s*|;;\s*|\sin\s+)[\w*|"'-]+\)`)
+	loopEnd    = lazy.Compile(`\bdone\b`)
 )
 
 // FindEscapeInScript finds the calls that may detach at once, so that no look at the app's processes sees them. A script
@@ -53,7 +54,7 @@ func FindEscapeInScript(text string) Escape {
 	return ""
 }
 
-var hereDocument = regexp.MustCompile(`[^<]<<-?\s*['"\\]?([A-Za-z_]\w*)`)
+var hereDocument = lazy.Compile(`[^<]<<-?\s*['"\\]?([A-Za-z_]\w*)`)
 
 func withoutHereDocuments(script string) string {
 	var kept strings.Builder
@@ -74,10 +75,10 @@ func withoutHereDocuments(script string) string {
 }
 
 var (
-	assignment  = regexp.MustCompile(`(?:^|[\s;])(\w+)=["']?([\w.@/${}-]+)`)
-	variableUse = regexp.MustCompile(`\$(\w+|\{\w+\})`)
-	comment     = regexp.MustCompile(`(?m)(^|\s)#.*`)
-	outputFile  = regexp.MustCompile(`[^\d&>]>>?\s*["']?([\w.@/${}-]+)["']?(\s*2>&1)?`)
+	assignment  = lazy.Compile(`(?:^|[\s;])(\w+)=["']?([\w.@/${}-]+)`)
+	variableUse = lazy.Compile(`\$(\w+|\{\w+\})`)
+	comment     = lazy.Compile(`(?m)(^|\s)#.*`)
+	outputFile  = lazy.Compile(`[^\d&>]>>?\s*["']?([\w.@/${}-]+)["']?(\s*2>&1)?`)
 )
 
 // DirsWrittenBy returns the directories of the files to which a script sends some output. A file that also gets the errors is a log.

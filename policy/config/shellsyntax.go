@@ -4,28 +4,28 @@ package config
 
 import (
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/regent/regent/internal/lazy"
 	"github.com/regent/regent/policy/config/tree"
 )
 
 var (
-	variable = regexp.MustCompile(`\$\{[A-Za-z_]|\$\(\w|(^|[^\w$\\])\$[A-Za-z_]|[^$\\]\$[A-Z_]{2}|^(--?[\w-]+=)?~/|^\x60.+\x60$`)
+	variable = lazy.Compile(`\$\{[A-Za-z_]|\$\(\w|(^|[^\w$\\])\$[A-Za-z_]|[^$\\]\$[A-Z_]{2}|^(--?[\w-]+=)?~/|^\x60.+\x60$`)
 	// Hashes of passwords have a $, and so have the subjects of NATS and the topics of MQTT.
-	noVariable = regexp.MustCompile(`\$(\d\w?|apr1|argon2\w*|y)\$|^\$(SYS|JS|KV|SRV|share)[./]`)
-	operator   = regexp.MustCompile(`^(\|\|?|\|&|&&?|;|<|[12&]?>>?)$|^([12&]?>>?|<) ?(/|&[12]$)|^[12&]?>>?[\w.]+\.(log|txt|out)$| && `)
+	noVariable = lazy.Compile(`\$(\d\w?|apr1|argon2\w*|y)\$|^\$(SYS|JS|KV|SRV|share)[./]`)
+	operator   = lazy.Compile(`^(\|\|?|\|&|&&?|;|<|[12&]?>>?)$|^([12&]?>>?|<) ?(/|&[12]$)|^[12&]?>>?[\w.]+\.(log|txt|out)$| && `)
 	// A shell does these itself. Docker's health checks begin with CMD.
-	noExecutable = regexp.MustCompile(`^(cd|export|source|\.|exec|ulimit|umask|CMD|CMD-SHELL|[A-Za-z_]\w*=.*)$`)
+	noExecutable = lazy.Compile(`^(cd|export|source|\.|exec|ulimit|umask|CMD|CMD-SHELL|[A-Za-z_]\w*=.*)$`)
 
-	takesScript = regexp.MustCompile(`^((a|ba|da|k|z|fi|c|tc|mk)?sh|su|runuser|flock|script|sg|env|pwsh|powershell|cmd|python|perl|ruby|php|node|lua|erl|psql|mysql|mariadb)[\d.]*(\.exe)?$`)
-	scriptComes = regexp.MustCompile(`^(-[a-zA-Z]*[ceErS]|-[a-z]*c[a-z]*|--?(?i:command|eval|execute)|/[cC])$`)
-	ownDollars  = regexp.MustCompile(`^([gmn]?awk|sed|jq|yq|[ef]?grep|envsubst|socat|nginx)$`) // their arguments are in a language that has $
-	ownShell    = regexp.MustCompile(`^(ssh|watch|parallel|sudo|tmux|screen|cmd|cmd\.exe)$`)   // they hand their arguments to a shell
-	ownSigns    = regexp.MustCompile(`^(find|test|\[|expr|nats|tr|cut)$`)                      // for them, a word such as ; or > is an argument
-	takesFiles  = regexp.MustCompile(`^(rm|cp|mv|ln|chown|chmod|cat|ls|touch)$`)
-	takesSign   = regexp.MustCompile(`^(-[dFt]|--?[\w-]*(delim|sep|subject)\w*)$`)
+	takesScript = lazy.Compile(`^((a|ba|da|k|z|fi|c|tc|mk)?sh|su|runuser|flock|script|sg|env|pwsh|powershell|cmd|python|perl|ruby|php|node|lua|erl|psql|mysql|mariadb)[\d.]*(\.exe)?$`)
+	scriptComes = lazy.Compile(`^(-[a-zA-Z]*[ceErS]|-[a-z]*c[a-z]*|--?(?i:command|eval|execute)|/[cC])$`)
+	ownDollars  = lazy.Compile(`^([gmn]?awk|sed|jq|yq|[ef]?grep|envsubst|socat|nginx)$`) // their arguments are in a language that has $
+	ownShell    = lazy.Compile(`^(ssh|watch|parallel|sudo|tmux|screen|cmd|cmd\.exe)$`)   // they hand their arguments to a shell
+	ownSigns    = lazy.Compile(`^(find|test|\[|expr|nats|tr|cut)$`)                      // for them, a word such as ; or > is an argument
+	takesFiles  = lazy.Compile(`^(rm|cp|mv|ln|chown|chmod|cat|ls|touch)$`)
+	takesSign   = lazy.Compile(`^(-[dFt]|--?[\w-]*(delim|sep|subject)\w*)$`)
 )
 
 // warnAboutShellSyntax warns about the first word that only a shell would understand. It quotes no argument, which may be a secret.
@@ -36,7 +36,7 @@ func (d *decoder) warnAboutShellSyntax(args []string, items []tree.Value) {
 		return
 	}
 	var earlier []string // the names of the programs so far, because one may run the next
-	follows := func(programs *regexp.Regexp) bool { return slices.ContainsFunc(earlier, programs.MatchString) }
+	follows := func(programs *lazy.Regexp) bool { return slices.ContainsFunc(earlier, programs.MatchString) }
 	isScript := false
 	for i, word := range args[:min(len(args), wordsCheckedMax)] {
 		switch at := items[i].At; {

@@ -4,12 +4,12 @@ package config
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
 
+	"github.com/regent/regent/internal/lazy"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config/tree"
 	"github.com/regent/regent/policy/node"
@@ -159,7 +159,7 @@ func hosts(dst *map[string]string) field {
 	})
 }
 
-var inBrackets = regexp.MustCompile(`^\[(.+)\]$`)
+var inBrackets = lazy.Compile(`^\[(.+)\]$`)
 
 // host checks that s can be a host name or an IP address.
 func (d *decoder) host(at Position, s string) string {
@@ -175,7 +175,7 @@ func addresses(dst *map[node.Name]Address) field {
 }
 
 // hostAndPort matches [IPv6]:PORT and HOST:PORT.
-var hostAndPort = regexp.MustCompile(`^(?:\[(.+)\]|([^:\[][^:]*)):([1-9]\d*)$`)
+var hostAndPort = lazy.Compile(`^(?:\[(.+)\]|([^:\[][^:]*)):([1-9]\d*)$`)
 
 func hostPort(dst *string) field {
 	return bind(dst, "`HOST:PORT`", quoteIfSet, func(d *decoder, v tree.Value, _ string) string {

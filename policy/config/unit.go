@@ -3,17 +3,17 @@ package config
 import (
 	"cmp"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/regent/regent/internal/lazy"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config/tree"
 	"github.com/regent/regent/policy/resource/drbd"
 )
 
 // The name becomes a part of paths and of a drop-in. systemd's limit must also fit the name of the slice.
-var serviceName = regexp.MustCompile(`^\w[\w:.-]{0,49}(@[\w:.-]{1,50})?\.service$`)
+var serviceName = lazy.Compile(`^\w[\w:.-]{0,49}(@[\w:.-]{1,50})?\.service$`)
 
 // HasProcesses reports whether the app is a command or a unit.
 func (a App) HasProcesses() bool { return len(a.Command) > 0 || a.Unit != "" }

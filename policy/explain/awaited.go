@@ -3,11 +3,11 @@ package explain
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/regent/regent/internal/lazy"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -175,7 +175,7 @@ func AwaitedLines(all []Awaited) (lines []string) {
 }
 
 // timesInText matches times and durations.
-var timesInText = regexp.MustCompile(`\b\d+:\d\d[\d:.]*|\b([\d.]+ ?(ms|s|min|m|h))+\b`)
+var timesInText = lazy.Compile(`\b\d+:\d\d[\d:.]*|\b([\d.]+ ?(ms|s|min|m|h))+\b`)
 
 // WithoutTimes lets a caller compare two reasons. A reason is not new if only its times have changed.
 func WithoutTimes(reason string) string { return timesInText.ReplaceAllString(reason, "") }

@@ -2,14 +2,14 @@ package status
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 	"unicode"
 
+	"github.com/regent/regent/internal/lazy"
 	"github.com/regent/regent/policy/trouble"
 )
 
-var colour = regexp.MustCompile(`\x1b\[[0-9;]*m`)
+var colour = lazy.Compile(`\x1b\[[0-9;]*m`)
 
 // PlainText removes colours, and replaces invalid bytes and all control characters except tabs. That
 // includes the characters that change the direction of text.

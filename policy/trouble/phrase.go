@@ -2,12 +2,12 @@ package trouble
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 	"unicode"
 
+	"github.com/regent/regent/internal/lazy"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 )
@@ -75,7 +75,7 @@ func ToAcceptLoss(app policy.App, on node.Name) string {
 // ToAwaitCopies is the advice for voters with an incomplete copy of the records.
 const ToAwaitCopies = "stop no other voter until these replicas are complete. To check again, run: regent doctor"
 
-var peerName = regexp.MustCompile(`^peer\d+@`)
+var peerName = lazy.Compile(`^peer\d+@`)
 
 // IsPeer reports whether a node is the voter inside a "regent run --peers".
 func IsPeer(n node.Name) bool { return peerName.MatchString(string(n)) }
@@ -128,7 +128,7 @@ var ServerIsOpen = Trouble{
 	Advice: "Give its servers a login. First read docs/nats.md, If your servers already have streams",
 }
 
-var plainWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
+var plainWord = lazy.Compile(`^[\w@%+=:,./-]+$`)
 
 // ShellWord quotes a word for a command that people copy into a shell.
 func ShellWord(s string) string {

@@ -9,10 +9,10 @@ import (
 	"cmp"
 	"errors"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 
+	"github.com/regent/regent/internal/lazy"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -217,7 +217,7 @@ func (r Roster) Check() error {
 	return nil
 }
 
-var hostAndPort = regexp.MustCompile(`^(?:\[(.+)\]|([^:\[]+)):(\d+)$`)
+var hostAndPort = lazy.Compile(`^(?:\[(.+)\]|([^:\[]+)):(\d+)$`)
 
 // isAddress accepts the addresses that a configuration may have.
 func isAddress(text string) bool {

@@ -170,7 +170,7 @@ func standard(imported string) bool {
 // isBasic reports whether a package may use one of ours like the standard library. policy needs it to be pure.
 func isBasic(ours, pkg string) bool {
 	if matches("policy/...", pkg) {
-		return matchesAny(pure, ours)
+		return matchesAny(pure, ours) || matchesAny(seemsPure, ours)
 	}
 	return matches("internal/...", ours)
 }

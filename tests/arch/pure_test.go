@@ -23,6 +23,9 @@ import (
 // functions must depend only on their arguments.
 var pure = []string{"policy/...", "internal/slew"}
 
+// seemsPure has the packages that keep state which no caller can notice. Pure packages may import them.
+var seemsPure = []string{"internal/lazy"}
+
 // purePackages lists the packages that match pure.
 func purePackages(t *testing.T) (found []string) {
 	for _, f := range loaded(t).files {
@@ -165,7 +168,7 @@ func (p *purity) checkFile(n ast.Node) {
 func (p *purity) checkImport(n *ast.ImportSpec) {
 	imported := strings.Trim(n.Path.Value, `"`)
 	what, ours := local(imported)
-	if ours && !matchesAny(pure, what) || !ours && !slices.Contains(pureMay, imported) {
+	if ours && !matchesAny(slices.Concat(pure, seemsPure), what) || !ours && !slices.Contains(pureMay, imported) {
 		p.errorf(n, "import of %s", imported)
 	}
 }

@@ -1,16 +1,17 @@
 package natsd
 
 import (
-	"regexp"
 	"strings"
 
 	"github.com/nats-io/nats-server/v2/server"
+
+	"github.com/regent/regent/internal/lazy"
 )
 
 // nats-server passes only text to its logger, and its health check returns only text.
 
 var (
-	ordinary = regexp.MustCompile(`^(` + strings.Join([]string{
+	ordinary = lazy.Compile(`^(` + strings.Join([]string{
 		"Error trying to connect to route",
 		"Waiting for routing to be established",
 		"JetStream has not established contact with a meta leader",
@@ -20,11 +21,11 @@ var (
 		`RAFT \[.*\] Falling behind in health check`,             // normal at a boot; the node reports a copy that stays behind
 		`RAFT \[.*\] Health check OK`,
 	}, "|") + `)`)
-	badCatchup     = regexp.MustCompile(`^RAFT \[\S+ - (\S+)\] Expected first catchup entry`)
-	stalled        = regexp.MustCompile(`^JetStream cluster stream '\S+ > (\S+)' has NO quorum`)
-	aboutConn      = regexp.MustCompile(`(?s)^(\S+) - ([rc])id:\d+ - (.*)$`) // rid: a route; cid: a client
-	handshakeError = regexp.MustCompile(`(?s)^TLS .*?handshake error: (.*)$`)
-	violation      = regexp.MustCompile(`^.* - (Publish|Subscription) Violation - (.*)$`)
+	badCatchup     = lazy.Compile(`^RAFT \[\S+ - (\S+)\] Expected first catchup entry`)
+	stalled        = lazy.Compile(`^JetStream cluster stream '\S+ > (\S+)' has NO quorum`)
+	aboutConn      = lazy.Compile(`(?s)^(\S+) - ([rc])id:\d+ - (.*)$`) // rid: a route; cid: a client
+	handshakeError = lazy.Compile(`(?s)^TLS .*?handshake error: (.*)$`)
+	violation      = lazy.Compile(`^.* - (Publish|Subscription) Violation - (.*)$`)
 )
 
 // Line is the meaning of a line of the server's log.

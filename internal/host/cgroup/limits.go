@@ -10,11 +10,11 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/regent/regent/internal/host/procinfo"
+	"github.com/regent/regent/internal/lazy"
 )
 
 // Controller is the kernel's name for what enforces one kind of limit.
@@ -156,7 +156,7 @@ func (l Limiter) TasksDir() Dir { return l.dir(Tasks) }
 // LimitTasks limits the processes and threads in the cgroup.
 func (d Dir) LimitTasks(n int) error { return d.write("pids.max", n) }
 
-var oomKills = regexp.MustCompile(`(?m)^oom_kill [1-9]`)
+var oomKills = lazy.Compile(`(?m)^oom_kill [1-9]`)
 
 // OutOfMemory reports whether the kernel has killed one of the processes for lack of memory.
 func (l Limiter) OutOfMemory() bool {

@@ -6,7 +6,8 @@ import (
 	"io"
 	"log/slog"
 	"os"
-	"regexp"
+
+	"github.com/regent/regent/internal/lazy"
 )
 
 // The starts of lines. See sd-daemon(3).
@@ -57,7 +58,7 @@ func dropNeedless(groups []string, a slog.Attr) slog.Attr {
 // prioritized gets one line of a handler in each call. Only the time may come before its level.
 type prioritized struct{ io.Writer }
 
-var level = regexp.MustCompile(`level(?:=|":")([A-Z]+)`)
+var level = lazy.Compile(`level(?:=|":")([A-Z]+)`)
 
 func (w prioritized) Write(line []byte) (int, error) {
 	var priority string

@@ -4,7 +4,6 @@ import (
 	"context"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/host/cgroup"
+	"github.com/regent/regent/internal/lazy"
 )
 
 // Where logind keeps the cgroups and the states of logins. Tests change them.
@@ -152,7 +152,7 @@ func (l Login) state() string {
 	return string(text)
 }
 
-var changesUser = regexp.MustCompile(`(?m)^SERVICE=(su|runuser|sudo)(-l|-i)?$`)
+var changesUser = lazy.Compile(`(?m)^SERVICE=(su|runuser|sudo)(-l|-i)?$`)
 
 // OpenedFor returns the logins that su, runuser or sudo has opened for one of these processes, which need no mark.
 // Those of sshd and the like belong to people.

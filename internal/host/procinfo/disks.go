@@ -2,9 +2,10 @@ package procinfo
 
 import (
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/regent/regent/internal/lazy"
 )
 
 // Mount is a line of proc_pid_mountinfo(5).
@@ -31,7 +32,7 @@ func parseMounts(table string) (all []Mount) {
 	return all
 }
 
-var octal = regexp.MustCompile(`\\[0-3][0-7][0-7]`)
+var octal = lazy.Compile(`\\[0-3][0-7][0-7]`)
 
 // Unescape decodes a field of mountinfo or fstab.
 func Unescape(field string) string {
@@ -76,8 +77,8 @@ type DRBD struct{ Connection, Disk, PeerDisk, Synced string }
 func DRBDStates() map[string]DRBD { return parseDRBD(read("/proc/drbd")) }
 
 var (
-	drbdEntry  = regexp.MustCompile(`^ *(\d+): cs:(\S+)(?: ro:\S+ ds:(\w+)/(\w+))?`)
-	drbdSynced = regexp.MustCompile(`sync'ed: *(\d+)`)
+	drbdEntry  = lazy.Compile(`^ *(\d+): cs:(\S+)(?: ro:\S+ ds:(\w+)/(\w+))?`)
+	drbdSynced = lazy.Compile(`sync'ed: *(\d+)`)
 )
 
 func parseDRBD(text string) map[string]DRBD {

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"regexp"
 	"sync"
 	"time"
 
@@ -17,6 +16,7 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/lazy"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/local/samehost"
 	"github.com/regent/regent/policy"
@@ -60,7 +60,7 @@ func NewConfig(name string, lease time.Duration) (candidate.Config, error) {
 	return c, err
 }
 
-var notInHost = regexp.MustCompile(`[^A-Za-z0-9_.-]`)
+var notInHost = lazy.Compile(`[^A-Za-z0-9_.-]`)
 
 // Failure ends a candidate at once if it is the cause of the candidate's context. The work is killed.
 type Failure candidate.End

@@ -4,10 +4,10 @@ package trap
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/regent/regent/internal/lazy"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/appdata"
 	"github.com/regent/regent/policy/config"
@@ -149,7 +149,7 @@ func (q Question) rivalsHint() string {
 	return string(q.Rivals[0].Node) + " has files there too. "
 }
 
-var mailInHome = regexp.MustCompile(`^/home/[^/]+/(Maildir|mail)$`)
+var mailInHome = lazy.Compile(`^/home/[^/]+/(Maildir|mail)$`)
 
 // lines ends with the one for the key disposable.
 func (q Question) lines() (lines []string) {

@@ -5,30 +5,31 @@ package trap
 
 import (
 	"path"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/regent/regent/internal/lazy"
 )
 
 var (
-	scratchDir = regexp.MustCompile(`(?i)^\.?(logs?|te?mp|locks?|run|pids?|(.*[-_.])?caches?)$`)
-	cacheDir   = regexp.MustCompile(`(?i)(^|[-_./])caches?/`)
+	scratchDir = lazy.Compile(`(?i)^\.?(logs?|te?mp|locks?|run|pids?|(.*[-_.])?caches?)$`)
+	cacheDir   = lazy.Compile(`(?i)(^|[-_./])caches?/`)
 
-	logFile  = regexp.MustCompile(`(?i)(^|[-_.])(log|logs|logfile|out|err|stdout|stderr|trace)([-_.][\d_.:T-]*\d)?(\.(old|current|txt|json|jsonl|gz|xz|zst|bz2))?$`)
-	logName  = regexp.MustCompile(`(?i)^(errors?|access|debug|output)(\.txt|[-_.][\d_-]+(\.(txt|json))?)?$`)
-	lockFile = regexp.MustCompile(`(?i)(^|[-_.])(lock|lockfile|lck|pid|pidfile|sock|socket|tmp|temp|swp|cache|pyc)$|^(core(\.\d+)?|erl_crash\.dump|ibtmp\d+)$|[-_.]cache\.`)
+	logFile  = lazy.Compile(`(?i)(^|[-_.])(log|logs|logfile|out|err|stdout|stderr|trace)([-_.][\d_.:T-]*\d)?(\.(old|current|txt|json|jsonl|gz|xz|zst|bz2))?$`)
+	logName  = lazy.Compile(`(?i)^(errors?|access|debug|output)(\.txt|[-_.][\d_-]+(\.(txt|json))?)?$`)
+	lockFile = lazy.Compile(`(?i)(^|[-_.])(lock|lockfile|lck|pid|pidfile|sock|socket|tmp|temp|swp|cache|pyc)$|^(core(\.\d+)?|erl_crash\.dump|ibtmp\d+)$|[-_.]cache\.`)
 
 	// LevelDB, RocksDB and Kafka keep their data in files such as 000003.log. No date begins with a zero.
-	segment = regexp.MustCompile(`^0\d{5,}\.log$`)
-	mail    = regexp.MustCompile(`^\d+\..`)
+	segment = lazy.Compile(`^0\d{5,}\.log$`)
+	mail    = lazy.Compile(`^\d+\..`)
 
-	programFile = regexp.MustCompile(`(?i)\.(sh|py|pl|pm|rb|php|js|mjs|cjs|ts|lua|go|rs|c|h|erl|beam|exs?|jar|war|class|dll|so(\.[\d.]+)?|wasm|html?|css)$`)
-	programDir  = regexp.MustCompile(`^(\.git|\.?venv|node_modules|site-packages|vendor|__pycache__)$`)
-	binaryFile  = regexp.MustCompile(`(?i)(^|/)[^./]+$|\.(\d+|bin|exe|run|appimage|x86_64|amd64|arm64)$`) // if it is executable
+	programFile = lazy.Compile(`(?i)\.(sh|py|pl|pm|rb|php|js|mjs|cjs|ts|lua|go|rs|c|h|erl|beam|exs?|jar|war|class|dll|so(\.[\d.]+)?|wasm|html?|css)$`)
+	programDir  = lazy.Compile(`^(\.git|\.?venv|node_modules|site-packages|vendor|__pycache__)$`)
+	binaryFile  = lazy.Compile(`(?i)(^|/)[^./]+$|\.(\d+|bin|exe|run|appimage|x86_64|amd64|arm64)$`) // if it is executable
 
 	// People edit the first kind while an app runs. The second kind may as well be written by the app.
-	settingsFile = regexp.MustCompile(`(?i)\.(conf|cfg|cnf|ini|toml|env|properties|service)$|^(config|settings|package|requirements|compose|README|LICENSE|VERSION|Makefile)\b`)
-	textFile     = regexp.MustCompile(`(?i)\.(ya?ml|pem|crt|key|md)$|(^|/)\.[^/]*$`)
+	settingsFile = lazy.Compile(`(?i)\.(conf|cfg|cnf|ini|toml|env|properties|service)$|^(config|settings|package|requirements|compose|README|LICENSE|VERSION|Makefile)\b`)
+	textFile     = lazy.Compile(`(?i)\.(ya?ml|pem|crt|key|md)$|(^|/)\.[^/]*$`)
 )
 
 // IsScratch reports whether a directory is meant for logs, caches, locks or temporary files.

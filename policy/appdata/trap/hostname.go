@@ -8,13 +8,15 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/regent/regent/internal/lazy"
 )
 
 // containerHost is the host name that Docker and podman make up for each new container.
-var containerHost = regexp.MustCompile(`^[0-9a-f]{12}$`)
+var containerHost = lazy.Compile(`^[0-9a-f]{12}$`)
 
 // erlangNode is the first half of a name such as rabbit@a. Mnesia puts its own name before it.
-var erlangNode = regexp.MustCompile(`^(?:Mnesia\.)?([A-Za-z][\w-]*)@([\w.-]+)$`)
+var erlangNode = lazy.Compile(`^(?:Mnesia\.)?([A-Za-z][\w-]*)@([\w.-]+)$`)
 
 // MayNameHost reports whether a directory with this name belongs in App.Dirs.
 func MayNameHost(name, host string) bool {
@@ -54,7 +56,7 @@ func hasWord(name, host string) bool {
 const Schema = "schema.DAT"
 
 // atom matches the name of a node in Erlang's external format, where a byte with the length comes before it.
-var atom = regexp.MustCompile(`[A-Za-z][\w-]*@[\w.-]+`)
+var atom = lazy.Compile(`[A-Za-z][\w-]*@[\w.-]+`)
 
 // nodesIn returns the names of the nodes in a Schema.
 func nodesIn(schema []byte) (names []string) {

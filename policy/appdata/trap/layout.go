@@ -4,8 +4,9 @@ package trap
 
 import (
 	"path"
-	"regexp"
 	"strings"
+
+	"github.com/regent/regent/internal/lazy"
 )
 
 // home matches the homes of people.
@@ -15,28 +16,28 @@ const home = `(/home/[^/]+|/root)`
 const webRoot = "/var/www"
 
 var (
-	sharedDir = regexp.MustCompile(`^/(s?bin|boot|etc(/(default|(ssl|pki|pki/tls)(/certs|/private)?))?|home|lib(64)?|media|mnt|opt|srv|` +
+	sharedDir = lazy.Compile(`^/(s?bin|boot|etc(/(default|(ssl|pki|pki/tls)(/certs|/private)?))?|home|lib(64)?|media|mnt|opt|srv|` +
 		`usr(/local)?(/(s?bin|etc|games|lib|libexec|share|var))?|var(/(backups|lib(/misc|/private)?|local|opt|spool|www))?)?$|` +
 		`^` + home + `(/\.config|/\.local(/share|/state)?)?$`)
 
 	// scratchTop matches the standard places for logs, caches and run-time files, and where nginx, systemd and podman have theirs.
-	scratchTop = regexp.MustCompile(`^/(proc|sys|dev|run|tmp|var/(run|lock|tmp|log|cache|crash)|var/lib/(nginx|sss|systemd|containers/(cache|sigstore)))(/|$)`)
+	scratchTop = lazy.Compile(`^/(proc|sys|dev|run|tmp|var/(run|lock|tmp|log|cache|crash)|var/lib/(nginx|sss|systemd|containers/(cache|sigstore)))(/|$)`)
 
 	// In these directories, the system keeps files for its users, or those of containers, whose users have other meanings.
-	ofSystem = regexp.MustCompile(`^/(boot|snap|nix|(usr/)?(s?bin|lib(32|64|exec)?)|usr/(include|src)|etc/(ssh|systemd)|var/(backups|mail)|` +
+	ofSystem = lazy.Compile(`^/(boot|snap|nix|(usr/)?(s?bin|lib(32|64|exec)?)|usr/(include|src)|etc/(ssh|systemd)|var/(backups|mail)|` +
 		`var/spool/(cron|mail|postfix|exim4|mqueue[^/]*)|var/lib/(apt|dpkg|rpm|sudo|docker|containerd|containers|lxc|lxd|incus|machines|snapd|regent[^/]*))(/|$)`)
 
 	// serviceDir matches the directory that a package makes for its service.
-	serviceDir = regexp.MustCompile(`^/var/(lib|spool)/(private/)?[^/]+`)
+	serviceDir = lazy.Compile(`^/var/(lib|spool)/(private/)?[^/]+`)
 
 	// ofLogin matches what useradd, a shell, an editor and ssh leave in any home, and the cache there.
-	ofLogin = regexp.MustCompile(`^\.(cache|npm|ssh|gnupg|bash.*|zsh.*|zcompdump.*|profile|.*history|face(\.icon)?|lesshst|viminfo|wget-hsts|selected_editor|sudo_as_admin_successful|cloud-locale-test\.skip|erlang\.cookie)$`)
+	ofLogin = lazy.Compile(`^\.(cache|npm|ssh|gnupg|bash.*|zsh.*|zcompdump.*|profile|.*history|face(\.icon)?|lesshst|viminfo|wget-hsts|selected_editor|sudo_as_admin_successful|cloud-locale-test\.skip|erlang\.cookie)$`)
 
 	// podman has its own records beside a container. Only the volumes there are the app's.
-	ofPodman = regexp.MustCompile(`/containers/storage/.`)
-	ofVolume = regexp.MustCompile(`^.*/volumes/[^/]+/_data`)
+	ofPodman = lazy.Compile(`/containers/storage/.`)
+	ofVolume = lazy.Compile(`^.*/volumes/[^/]+/_data`)
 
-	installedDir = regexp.MustCompile(`^/(etc|usr/(local/)?(etc|lib|share))/`)
+	installedDir = lazy.Compile(`^/(etc|usr/(local/)?(etc|lib|share))/`)
 )
 
 // IsSharedDir reports whether a directory has the files of many programs, so that no app may take it whole.

@@ -5,8 +5,9 @@ package trap
 import (
 	"cmp"
 	"path"
-	"regexp"
 	"strings"
+
+	"github.com/regent/regent/internal/lazy"
 )
 
 const homes = "/home/*"
@@ -19,9 +20,9 @@ func postfixMail(s Settings) []string {
 }
 
 // variable matches one of Dovecot 2.3, such as %u, and the beginning of one of 2.4, such as %{user | domain}.
-var variable = regexp.MustCompile(`[^/]*%.*`)
+var variable = lazy.Compile(`[^/]*%.*`)
 
-var homeOfUser = regexp.MustCompile(`^/home/%[^/]*`)
+var homeOfUser = lazy.Compile(`^/home/%[^/]*`)
 
 // dovecotMail reads mail_location of version 2.3, and the settings that replace it in 2.4.
 func dovecotMail(s Settings) (patterns []string) {

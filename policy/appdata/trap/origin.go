@@ -4,8 +4,9 @@ package trap
 
 import (
 	"path"
-	"regexp"
 	"strings"
+
+	"github.com/regent/regent/internal/lazy"
 )
 
 // Origin says who may have filled a directory on a machine where the app has never served.
@@ -29,7 +30,7 @@ func OriginOf(dir string, hasPackagedUnit bool, owner int) Origin {
 	return ByAdmin
 }
 
-var welcomePage = regexp.MustCompile(`<title>\s*(Welcome to nginx!|Apache2 \w+ Default Page|Welcome page<|Caddy works!)`)
+var welcomePage = lazy.Compile(`<title>\s*(Welcome to nginx!|Apache2 \w+ Default Page|Welcome page<|Caddy works!)`)
 
 // IsWelcomePage reports whether a file is the page that the script of a web server's package installs. No package lists it.
 func IsWelcomePage(file string, content func() []byte) bool {
@@ -38,10 +39,10 @@ func IsWelcomePage(file string, content func() []byte) bool {
 }
 
 // ofRun matches what PostgreSQL and MariaDB make anew, depending on how long they have run, and how they have stopped.
-var ofRun = regexp.MustCompile(`(^|/)(pg_internal\.init|postmaster\.opts|pg_stat/[^/]+|ib_buffer_pool|aria_log\.\d+|mysql_upgrade_info|\d+_(fsm|vm))$`)
+var ofRun = lazy.Compile(`(^|/)(pg_internal\.init|postmaster\.opts|pg_stat/[^/]+|ib_buffer_pool|aria_log\.\d+|mysql_upgrade_info|\d+_(fsm|vm))$`)
 
 // At each stop, Redis and Mosquitto write a file that has at most emptyDump bytes if they have nothing to keep.
-var dump = regexp.MustCompile(`(\.rdb|mosquitto\.db)$`)
+var dump = lazy.Compile(`(\.rdb|mosquitto\.db)$`)
 
 const emptyDump = 96
 

@@ -4,9 +4,10 @@ package trap
 // of log files that an archive or a replica has already. Only a recovery with a signal file begins a new timeline.
 
 import (
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/regent/regent/internal/lazy"
 )
 
 // The files in PostgreSQL's directory. Debian keeps the first two in /etc.
@@ -21,7 +22,7 @@ const (
 	beginTimelines = "Set restore_command and recovery_target_timeline = current, and let a failover create recovery.signal" + seeArchive
 )
 
-var recoverySignal = regexp.MustCompile(`\brecovery\.signal\b`)
+var recoverySignal = lazy.Compile(`\brecovery\.signal\b`)
 
 var postgresTraps = []trap{
 	{
@@ -56,7 +57,7 @@ func (a App) archivesCopiedData() bool {
 }
 
 // refusesTwice matches the example in PostgreSQL's manual.
-var refusesTwice = regexp.MustCompile(`archive_command\W+test ! -[ef] \S+ && cp [^|;]*$`)
+var refusesTwice = lazy.Compile(`archive_command\W+test ! -[ef] \S+ && cp [^|;]*$`)
 
 func (s Settings) refusesArchivedFiles() bool {
 	for _, line := range slices.Backward(s) {
@@ -74,7 +75,7 @@ func (a App) beginsTimelines() bool {
 }
 
 // replicaLogin matches a line of pg_hba.conf, and has the address of the client.
-var replicaLogin = regexp.MustCompile(`^host\w*\s+replication\s+\S+\s+(\S+)`)
+var replicaLogin = lazy.Compile(`^host\w*\s+replication\s+\S+\s+(\S+)`)
 
 func (s Settings) admitsReplicas() bool {
 	return slices.ContainsFunc(s, func(line string) bool {

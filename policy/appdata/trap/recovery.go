@@ -3,8 +3,9 @@ package trap
 // Which programs replay or load their data before they answer? A kill would only make that begin anew, on each machine in turn.
 
 import (
-	"regexp"
 	"slices"
+
+	"github.com/regent/regent/internal/lazy"
 )
 
 // databases have data wherever they run. The list also has the scripts that start them.
@@ -51,8 +52,8 @@ type Process struct {
 
 // PostgreSQL names the role of each process in its title. A cluster_name comes before it, and a client's process has a user in its place.
 var (
-	replaysLog  = regexp.MustCompile(`^postgres: (\S+: )?startup( recovering| waiting|[\s\x00]*$)`)
-	receivesLog = regexp.MustCompile(`^postgres: (\S+: )?walreceiver[\s\x00]`)
+	replaysLog  = lazy.Compile(`^postgres: (\S+: )?startup( recovering| waiting|[\s\x00]*$)`)
+	receivesLog = lazy.Compile(`^postgres: (\S+: )?walreceiver[\s\x00]`)
 )
 
 // RecoveryOf judges the processes of an app. PostgreSQL also recovers while it runs, after one of its processes has crashed.

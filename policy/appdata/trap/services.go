@@ -3,10 +3,11 @@ package trap
 import (
 	"cmp"
 	"path"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/regent/regent/internal/lazy"
 )
 
 // Service is a well-known service. In a path, %I is the instance of a template, with / for each dash.
@@ -164,11 +165,11 @@ var trapsOfAnyApp = []trap{{
 
 var (
 	// Each Quadlet has --replace. In podman 5, that fails once if the old container was killed together with its conmon.
-	podmanReplaces = regexp.MustCompile(`\bpodman( \S+)* run( \S+)* --replace `)
-	podmanRemoves  = regexp.MustCompile(`\bpodman( \S+)* rm `)
+	podmanReplaces = lazy.Compile(`\bpodman( \S+)* run( \S+)* --replace `)
+	podmanRemoves  = lazy.Compile(`\bpodman( \S+)* rm `)
 )
 
-func hasCommand(commands [][]string, pattern *regexp.Regexp) bool {
+func hasCommand(commands [][]string, pattern *lazy.Regexp) bool {
 	return slices.ContainsFunc(commands, func(args []string) bool { return pattern.MatchString(strings.Join(args, " ")) })
 }
 
@@ -184,7 +185,7 @@ func (a App) lacks(dir string) bool {
 }
 
 // versioned matches a name such as postgresql-16. For other services, such a number is that of a second instance.
-var versioned = regexp.MustCompile(`^(postgresql)-?[\d.]+$`)
+var versioned = lazy.Compile(`^(postgresql)-?[\d.]+$`)
 
 // Find returns the service of the first name of a unit that it knows, or the zero value.
 func Find(units ...string) Service {
@@ -220,7 +221,7 @@ func Identify(units []string, commands [][]string) Service {
 }
 
 // installedProgram matches a path such as /usr/sbin/named. A bare word may as well be the name of a user.
-var installedProgram = regexp.MustCompile(`/s?bin/([\w.-]+)(?:$|[\s;"'])`)
+var installedProgram = lazy.Compile(`/s?bin/([\w.-]+)(?:$|[\s;"'])`)
 
 // programsIn returns the names of the programs that commands start, also through a shell.
 func programsIn(commands [][]string) (names []string) {

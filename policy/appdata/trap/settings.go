@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/regent/regent/internal/lazy"
 )
 
 // Settings are the lines of an app's files, and then its variables and its command lines. A later line wins.
@@ -24,7 +26,7 @@ func Lines(text string) (s Settings) {
 	return s
 }
 
-var include = regexp.MustCompile(`^!?include(?:_try|(_?dir))?[\s=]+["']?([^\s"']+)`)
+var include = lazy.Compile(`^!?include(?:_try|(_?dir))?[\s=]+["']?([^\s"']+)`)
 
 // Included returns the pattern of the files that a line of a file includes, or "".
 func Included(file, line string) string {

@@ -5,10 +5,11 @@ package program
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/regent/regent/internal/lazy"
 )
 
 const (
@@ -18,9 +19,9 @@ const (
 )
 
 var (
-	hostName = regexp.MustCompile(`(?i)^[a-z0-9_][a-z0-9_.-]*$`)
-	ipv6     = regexp.MustCompile(`(?i)^\[[0-9a-f]*:[0-9a-f]*:[0-9a-f:.]*\]$`)
-	withPort = regexp.MustCompile(`^(\[.*\]|[^:]*):([^:]*)$`)
+	hostName = lazy.Compile(`(?i)^[a-z0-9_][a-z0-9_.-]*$`)
+	ipv6     = lazy.Compile(`(?i)^\[[0-9a-f]*:[0-9a-f]*:[0-9a-f:.]*\]$`)
+	withPort = lazy.Compile(`^(\[.*\]|[^:]*):([^:]*)$`)
 )
 
 // Address says where a peer listens.

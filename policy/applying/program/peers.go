@@ -4,11 +4,11 @@ package program
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/regent/regent/internal/lazy"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/voters"
 )
@@ -26,7 +26,7 @@ type Peers struct {
 	All  []Peer // the best first
 }
 
-var ipv4 = regexp.MustCompile(`^[0-9.]+$`)
+var ipv4 = lazy.Compile(`^[0-9.]+$`)
 
 // ParsePeers checks the fields Self and Peers.
 func ParsePeers(self string, entries []string) (Peers, error) {

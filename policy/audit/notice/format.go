@@ -4,9 +4,9 @@ package notice
 
 import (
 	"encoding/json"
-	"regexp"
 	"strings"
 
+	"github.com/regent/regent/internal/lazy"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/trouble"
 )
@@ -71,9 +71,9 @@ func (f Format) Body(n Notice) []byte {
 }
 
 var (
-	slackTag = regexp.MustCompile(`<([!@#]|[^>]*[|:])[^>]*>`)
+	slackTag = lazy.Compile(`<([!@#]|[^>]*[|:])[^>]*>`)
 	// A gap in one of these makes it plain text. The name of a node, such as n1@all, is no mention.
-	markup = regexp.MustCompile(`(?i)\B@|_@|\]\(|://|\bwww\.|\b(mailto|tel):|&#?\w+;|` + "``+")
+	markup = lazy.Compile(`(?i)\B@|_@|\]\(|://|\bwww\.|\b(mailto|tel):|&#?\w+;|` + "``+")
 )
 
 // InertText returns the text without mentions, links, images and code fences. A text that has none stays as it is.

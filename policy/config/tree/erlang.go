@@ -4,10 +4,11 @@ import (
 	"bytes"
 	"fmt"
 	"math/big"
-	"regexp"
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/regent/regent/internal/lazy"
 )
 
 // Limits of Erlang terms.
@@ -40,7 +41,7 @@ func ParseErlang(file string, src []byte) (terms []Value, end Position, err *Err
 	return terms, p.at, nil
 }
 
-var codingComment = regexp.MustCompile(`(?i)^.*?coding[ \t]*[:=][ \t]*(latin-1)?`)
+var codingComment = lazy.Compile(`(?i)^.*?coding[ \t]*[:=][ \t]*(latin-1)?`)
 
 // decodeSource obeys a comment "coding: latin-1" in the first two lines (OTP: epp:read_encoding/1).
 func decodeSource(src []byte) string {

@@ -2,12 +2,13 @@ package tree
 
 import (
 	"math/big"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/regent/regent/internal/lazy"
 )
 
 type erlangToken struct {
@@ -132,7 +133,7 @@ func (s *scanner) scan() (kind, text string) {
 }
 
 // template matches a variable of relx or of a shell.
-var template = regexp.MustCompile(`^\$(\{\w+[^}\n]*\}|[A-Z]\w+)`)
+var template = lazy.Compile(`^\$(\{\w+[^}\n]*\}|[A-Z]\w+)`)
 
 // maxDigits limits integers, because the time to convert one grows with the square of its length.
 const maxDigits = 10_000
@@ -264,8 +265,8 @@ func (s *scanner) char(what string) rune {
 }
 
 var (
-	octalEscape = regexp.MustCompile(`^[0-7]{1,3}`)
-	hexEscape   = regexp.MustCompile(`^([[:xdigit:]]{2}|\{[[:xdigit:]]+\})`)
+	octalEscape = lazy.Compile(`^[0-7]{1,3}`)
+	hexEscape   = lazy.Compile(`^([[:xdigit:]]{2}|\{[[:xdigit:]]+\})`)
 )
 
 // escapedChar reads a character or an escape sequence.

@@ -5,21 +5,22 @@ package tree
 import (
 	"encoding/json"
 	"fmt"
-	"regexp"
 	"strings"
 	"unicode"
 	"unicode/utf8"
 
 	"go.yaml.in/yaml/v4"
+
+	"github.com/regent/regent/internal/lazy"
 )
 
 var (
-	noBreakSpace = regexp.MustCompile(`(?m)^[^#\n]*?(\x{a0})`)
-	slashes      = regexp.MustCompile(`(?s)^(?:\s*|\s*\{.*?\s)(// )`)
+	noBreakSpace = lazy.Compile(`(?m)^[^#\n]*?(\x{a0})`)
+	slashes      = lazy.Compile(`(?s)^(?:\s*|\s*\{.*?\s)(// )`)
 
 	// lookalike also matches quoted text, real comments and URLs, so that its group is outside of them.
 	// It matches what is never closed too, because a search that fails again and again would take quadratic time.
-	lookalike = regexp.MustCompile(`"(?:[^"\\\n]|\\.)*"?|'[^'\n]*'?|#.*|\w://|(//.*|\B/\*(?s:.*?)(?:\*/|$)|[^\P{Zs} ]|\p{Cf})`)
+	lookalike = lazy.Compile(`"(?:[^"\\\n]|\\.)*"?|'[^'\n]*'?|#.*|\w://|(//.*|\B/\*(?s:.*?)(?:\*/|$)|[^\P{Zs} ]|\p{Cf})`)
 )
 
 func lookalikeAt(file, text string, i int) Error {

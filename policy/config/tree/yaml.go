@@ -2,12 +2,13 @@ package tree
 
 import (
 	"math/big"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
+
+	"github.com/regent/regent/internal/lazy"
 )
 
 const maxYAMLDepth = 100
@@ -153,12 +154,12 @@ func (r *yamlReader) pairs(n *yaml.Node, depth int) (pairs []Pair) {
 
 // The scalars of the core schema, and the further numbers of YAML 1.1.
 var (
-	yamlNull     = regexp.MustCompile(`^(|~|null|Null|NULL)$`)
-	yamlBool     = regexp.MustCompile(`^(true|True|TRUE|false|False|FALSE)$`)
-	yamlInt      = regexp.MustCompile(`^([-+]?\d+|0o[0-7]+|0x[[:xdigit:]]+)$`)
-	yamlFloat    = regexp.MustCompile(`^[-+]?(\.\d+|\d+(\.\d*)?)([eE][-+]?\d+)?$`)
-	yamlInfinite = regexp.MustCompile(`^([-+]?\.(inf|Inf|INF)|\.(nan|NaN|NAN))$`)
-	olderNumber  = regexp.MustCompile(`^[-+]?(0b[01_]+|0o[0-7_]+|0x[[:xdigit:]_]+|\d[\d_]*(\.[\d_]*)?)$`)
+	yamlNull     = lazy.Compile(`^(|~|null|Null|NULL)$`)
+	yamlBool     = lazy.Compile(`^(true|True|TRUE|false|False|FALSE)$`)
+	yamlInt      = lazy.Compile(`^([-+]?\d+|0o[0-7]+|0x[[:xdigit:]]+)$`)
+	yamlFloat    = lazy.Compile(`^[-+]?(\.\d+|\d+(\.\d*)?)([eE][-+]?\d+)?$`)
+	yamlInfinite = lazy.Compile(`^([-+]?\.(inf|Inf|INF)|\.(nan|NaN|NAN))$`)
+	olderNumber  = lazy.Compile(`^[-+]?(0b[01_]+|0o[0-7_]+|0x[[:xdigit:]_]+|\d[\d_]*(\.[\d_]*)?)$`)
 )
 
 // resolve gives a scalar without quotes its kind. A number that does not fit into 64 bits is a

@@ -5,13 +5,14 @@ package tree
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
 
 	"go.yaml.in/yaml/v4"
+
+	"github.com/regent/regent/internal/lazy"
 )
 
 // maxReread limits the bytes that are parsed again after repairs.
@@ -21,17 +22,17 @@ const maxReread = 8 << 20
 const mask = 0x100000
 
 var (
-	header       = regexp.MustCompile(`^(?:[ \t]*(?:#.*)?\n|%.*\n)*`)
-	directive    = regexp.MustCompile(`(?m)^%`)
-	dashInFlow   = regexp.MustCompile(`[\s\[,]-[,\]}]`) // [cat, -]
-	oddCharacter = regexp.MustCompile(`[\x00-\x08\x0b-\x1f\x7f-\x9f\x{2028}\x{2029}\x{fffe}\x{ffff}]`)
-	surrogates   = regexp.MustCompile(`(?i)^(d[89ab][[:xdigit:]]{2})\\u(d[c-f][[:xdigit:]]{2})`) // after \u
-	afterBareTag = regexp.MustCompile(`[-:] +! .*$`)
-	cronFields   = regexp.MustCompile(`(\*/\d+[ \t]+)+$`)
-	keyAndValue  = regexp.MustCompile(`^[^:\n]+:([^/]|$)`)
-	plainStart   = regexp.MustCompile(`^\?[^\s,\[\]{}]`)
-	blockEntry   = regexp.MustCompile(`^[ \t]*([-?:]|[^\s\[{#].*:)(\s|$)`)
-	openKey      = regexp.MustCompile(`(?m:^)[^#\n]*:\s*(#.*\n\s*)*$`) // the text ends before the value of a key
+	header       = lazy.Compile(`^(?:[ \t]*(?:#.*)?\n|%.*\n)*`)
+	directive    = lazy.Compile(`(?m)^%`)
+	dashInFlow   = lazy.Compile(`[\s\[,]-[,\]}]`) // [cat, -]
+	oddCharacter = lazy.Compile(`[\x00-\x08\x0b-\x1f\x7f-\x9f\x{2028}\x{2029}\x{fffe}\x{ffff}]`)
+	surrogates   = lazy.Compile(`(?i)^(d[89ab][[:xdigit:]]{2})\\u(d[c-f][[:xdigit:]]{2})`) // after \u
+	afterBareTag = lazy.Compile(`[-:] +! .*$`)
+	cronFields   = lazy.Compile(`(\*/\d+[ \t]+)+$`)
+	keyAndValue  = lazy.Compile(`^[^:\n]+:([^/]|$)`)
+	plainStart   = lazy.Compile(`^\?[^\s,\[\]{}]`)
+	blockEntry   = lazy.Compile(`^[ \t]*([-?:]|[^\s\[{#].*:)(\s|$)`)
+	openKey      = lazy.Compile(`(?m:^)[^#\n]*:\s*(#.*\n\s*)*$`) // the text ends before the value of a key
 )
 
 type yamlSource struct {

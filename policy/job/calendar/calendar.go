@@ -3,8 +3,9 @@ package calendar
 
 import (
 	"fmt"
-	"regexp"
 	"time"
+
+	"github.com/regent/regent/internal/lazy"
 )
 
 // Calendar has the due times of one line in one time zone. Make it with New.
@@ -30,7 +31,7 @@ func New(cron, zone string, zones Zones) (Calendar, error) {
 }
 
 // Files such as localtime and right/UTC lie among the zones, but differ between machines.
-var zoneName = regexp.MustCompile(`^[A-Z][\w+-]+(/[A-Z][\w+-]+)*$`)
+var zoneName = lazy.Compile(`^[A-Z][\w+-]+(/[A-Z][\w+-]+)*$`)
 
 // Find returns a zone that means the same on every machine. Each error is an *Error.
 func (zones Zones) Find(name string) (*time.Location, error) {

@@ -2,13 +2,14 @@ package calendar
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/adhocore/gronx"
+
+	"github.com/regent/regent/internal/lazy"
 )
 
 // set has one bit for each value of a field.
@@ -63,7 +64,7 @@ func (f field) parse(text string) (values set, err error) {
 	return values, nil
 }
 
-var itemForm = regexp.MustCompile(`^(?:\*|(\w+)(?:-(\w+))?)(?:/(\d{1,6}))?$`)
+var itemForm = lazy.Compile(`^(?:\*|(\w+)(?:-(\w+))?)(?:/(\d{1,6}))?$`)
 
 // inNumbers checks one item of a list, and returns it as FROM-TO/STEP.
 func (f field) inNumbers(item string) (string, error) {

@@ -2,10 +2,11 @@ package calendar
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/regent/regent/internal/lazy"
 )
 
 // Line is the time fields of one line of a crontab. It is due at least once in eight years.
@@ -65,7 +66,7 @@ func Parse(text string) (Line, error) {
 	return Line{}, &Error{fmt.Sprintf("the line is never due, because month %.30s has no day %.30s", words[3], words[2]), "choose a day that exists. The day comes before the month"}
 }
 
-var timeField = regexp.MustCompile(`(?i)^([\d*?]|sun|mon|tue|wed|thu|fri|sat)([\d*/,#L-]|sun|mon|tue|wed|thu|fri|sat)*$`)
+var timeField = lazy.Compile(`(?i)^([\d*?]|sun|mon|tue|wed|thu|fri|sat)([\d*/,#L-]|sun|mon|tue|wed|thu|fri|sat)*$`)
 
 // split returns the five fields.
 func split(text string) ([]string, error) {

@@ -3,9 +3,10 @@ package announce
 import (
 	"cmp"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/regent/regent/internal/lazy"
 )
 
 const (
@@ -15,13 +16,13 @@ const (
 
 var (
 	// wordOfArgument also takes URLs, headers and JSON apart.
-	wordOfArgument = regexp.MustCompile(`[^\s=:@?&/,;"'{}]+`)
+	wordOfArgument = lazy.Compile(`[^\s=:@?&/,;"'{}]+`)
 	// A script for a shell is mostly code and messages. Its secrets are the values of variables, headers and logins,
 	// and long words with letters and digits.
-	valueInScript = regexp.MustCompile(`(?i)(?:=|bearer |basic |(?:token|key|secret|password)"?: ?|://[^/\s:]*:|(?:-u|--user) [^\s:]*:|--?(?:token|key|secret|password) )["']?([^\s"'&@;]+)`)
-	keyInScript   = regexp.MustCompile(`[\w+-]*([A-Za-z][\w+-]{6,}\d|\d[\w+-]{6,}[A-Za-z])[\w+-]*`)
-	hostOfURL     = regexp.MustCompile(`://(?:[^/\s]*@)?([^/\s:?"']+)`)
-	scriptFlag    = regexp.MustCompile(`^-[a-z]*c$`)
+	valueInScript = lazy.Compile(`(?i)(?:=|bearer |basic |(?:token|key|secret|password)"?: ?|://[^/\s:]*:|(?:-u|--user) [^\s:]*:|--?(?:token|key|secret|password) )["']?([^\s"'&@;]+)`)
+	keyInScript   = lazy.Compile(`[\w+-]*([A-Za-z][\w+-]{6,}\d|\d[\w+-]{6,}[A-Za-z])[\w+-]*`)
+	hostOfURL     = lazy.Compile(`://(?:[^/\s]*@)?([^/\s:?"']+)`)
+	scriptFlag    = lazy.Compile(`^-[a-z]*c$`)
 )
 
 // Secrets hides what may be secret in a command and its variables. A failing program often quotes its arguments,

@@ -9,12 +9,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/lazy"
 	"github.com/regent/regent/policy/node"
 )
 
@@ -94,7 +94,7 @@ func freePorts(n int) (first int, err error) {
 
 // userSetting matches the environment variables that would lead a node to the user's own files or
 // cluster.
-var userSetting = regexp.MustCompile(`^(REGENT_|NATS_|XDG_|HOME=|TMPDIR=)`)
+var userSetting = lazy.Compile(`^(REGENT_|NATS_|XDG_|HOME=|TMPDIR=)`)
 
 // command returns a regent command that uses only the directory of the demo.
 func (c *cluster) command(ctx context.Context, args ...string) *exec.Cmd {

@@ -4,11 +4,11 @@ import (
 	"net/netip"
 	"net/url"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/regent/regent/internal/lazy"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/checkup"
@@ -138,7 +138,7 @@ var ownDetails = []audit.EventType{
 }
 
 // verb matches the first word of a command. The rest may be its arguments.
-var verb = regexp.MustCompile(`^[a-z]+\b`)
+var verb = lazy.Compile(`^[a-z]+\b`)
 
 // Events returns a copy of the events without the errors and the output of apps.
 func Events(events []audit.Event) []audit.Event {
@@ -193,7 +193,7 @@ func Positions(problems []config.Diagnostic) (clean config.Diagnostics) {
 }
 
 // loginInURL matches a user, a password or a token in a URL. Errors of connections have such URLs.
-var loginInURL = regexp.MustCompile(`://[^\s"]*@`)
+var loginInURL = lazy.Compile(`://[^\s"]*@`)
 
 // LoginsIn returns the passwords and tokens in a list of server URLs, which need no scheme.
 func LoginsIn(urls string) (secrets []string) {

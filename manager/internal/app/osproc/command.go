@@ -8,13 +8,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"runtime"
 	"slices"
 	"strings"
 	"syscall"
 
 	"github.com/regent/regent/internal/host/logins"
+	"github.com/regent/regent/internal/lazy"
 	"github.com/regent/regent/manager/internal/app/run"
 	"github.com/regent/regent/policy/checkup"
 	"github.com/regent/regent/policy/config"
@@ -81,7 +81,7 @@ func interpreterOf(path string) (string, error) {
 	return "", nil
 }
 
-var interpreter = regexp.MustCompile(`^#! *(/[^ \t\n]+)`)
+var interpreter = lazy.Compile(`^#! *(/[^ \t\n]+)`)
 
 // execCall is a command with everything that one start needs. An exec helper gets it from the node.
 type execCall struct {

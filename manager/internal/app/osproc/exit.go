@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -12,6 +11,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/regent/regent/internal/lazy"
 	"github.com/regent/regent/manager/internal/app/run"
 	"github.com/regent/regent/manager/internal/resource/compose"
 	"github.com/regent/regent/policy/resource/project"
@@ -110,7 +110,7 @@ func (t *tail) Write(p []byte) (int, error) {
 
 func (t *tail) of(pipe *os.File) io.Reader { return io.TeeReader(&pipeReader{pipe: pipe}, t) }
 
-var escapeCode = regexp.MustCompile(`\x1b\[[0-9;]*[A-Za-z]`)
+var escapeCode = lazy.Compile(`\x1b\[[0-9;]*[A-Za-z]`)
 
 // plainLine makes a line short, and safe to print.
 func plainLine(line string) string {

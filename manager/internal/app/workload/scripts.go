@@ -4,16 +4,16 @@ package workload
 
 import (
 	"path/filepath"
-	"regexp"
 	"slices"
 
 	"github.com/regent/regent/internal/host/disk"
+	"github.com/regent/regent/internal/lazy"
 	"github.com/regent/regent/policy/appdata"
 	"github.com/regent/regent/policy/config"
 )
 
 // ofPackage matches scripts that have branches for many ways to run them. Which one counts is not in their text.
-var ofPackage = regexp.MustCompile(`^(/usr)?/(s?bin|lib\w*|share)/|^/etc/init\.d/`)
+var ofPackage = lazy.Compile(`^(/usr)?/(s?bin|lib\w*|share)/|^/etc/init\.d/`)
 
 // Scripts returns the texts of the admin's shell scripts that these commands run in a directory.
 func (d Definition) Scripts(dir string, commands ...[]string) (texts []string) {

@@ -11,7 +11,6 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -19,6 +18,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/internal/host/disk"
+	"github.com/regent/regent/internal/lazy"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/audit"
@@ -248,7 +248,7 @@ const (
 )
 
 // The type is a part of the event's subject. The store would never accept an event with a damaged type.
-var isType = regexp.MustCompile(`^\w+$`)
+var isType = lazy.Compile(`^\w+$`)
 
 // Journal keeps events on disk until the store has them. So the next run of a node can add them to
 // the history if this run is killed, or stops without a quorum. Only the end of a node is synced.

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/internal/lazy"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy/access"
 )
@@ -48,8 +48,8 @@ func (i inspector) seesRecords(subject string) bool {
 const inspectorKey = "regent.role"
 
 var (
-	consumerName = regexp.MustCompile(`^[\w-]{1,64}$`)
-	inboxEnd     = regexp.MustCompile(`^(\.[\w-]{1,64}){1,4}$`)
+	consumerName = lazy.Compile(`^[\w-]{1,64}$`)
+	inboxEnd     = lazy.Compile(`^(\.[\w-]{1,64}){1,4}$`)
 )
 
 func (i inspector) isInbox(subject string) bool {

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"sync"
 	"time"
@@ -18,6 +17,7 @@ import (
 	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/host/disk"
+	"github.com/regent/regent/internal/lazy"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
@@ -62,7 +62,7 @@ var (
 	errSenderHidden = service.Errorf(service.CodeForbidden, "the headers of the request hide its sender; send the request without headers of your own")
 )
 
-var userKey = regexp.MustCompile(`^U[A-Z2-7]{55}$`)
+var userKey = lazy.Compile(`^U[A-Z2-7]{55}$`)
 
 // Authorize finds out who sends a request, and refuses an invalid login. The voters' NATS servers refuse
 // such a login too, but an external NATS does not know the list. If an external NATS reports only a key

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/internal/lazy"
 	"github.com/regent/regent/internal/resolve"
 	"github.com/regent/regent/manager/internal/node/roster"
 )
@@ -99,7 +99,7 @@ func dial(ctx context.Context, a cred.Access, o bus.Options) (_ *bus.Conn, keyle
 
 // vitalPermission matches the permission errors that keep a node from working: any denied subscription,
 // or a denied publish to regent's or JetStream's subjects. A denied reply to a client doesn't match.
-var vitalPermission = regexp.MustCompile(`Subscription|"(regent|\$KV|\$JS)\.`)
+var vitalPermission = lazy.Compile(`Subscription|"(regent|\$KV|\$JS)\.`)
 
 // DialExtra makes a separate connection for heavy traffic, so that this traffic can't delay
 // heartbeats and renewals. Call it only while the node starts.

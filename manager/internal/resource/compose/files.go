@@ -8,11 +8,11 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/regent/regent/internal/host/disk"
+	"github.com/regent/regent/internal/lazy"
 )
 
 // pathsIn returns the files of a list, as compose finds them from the project's directory.
@@ -42,7 +42,7 @@ type choices struct {
 	Compatibility string `json:"COMPOSE_COMPATIBILITY"`
 }
 
-var mentionsChoice = regexp.MustCompile(`COMPOSE_(FILE|PATH_SEPARATOR|COMPATIBILITY)`)
+var mentionsChoice = lazy.Compile(`COMPOSE_(FILE|PATH_SEPARATOR|COMPATIBILITY)`)
 
 const printsChoices = `{name: x, services: {x: {image: x, environment: {COMPOSE_FILE: "${COMPOSE_FILE:-}",
 	COMPOSE_PATH_SEPARATOR: "${COMPOSE_PATH_SEPARATOR:-}", COMPOSE_COMPATIBILITY: "${COMPOSE_COMPATIBILITY:-}"}}}}`

@@ -14,10 +14,11 @@ import (
 	"os/exec"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
+
+	"github.com/regent/regent/internal/lazy"
 )
 
 // NoFile stands for the files of the NATS login while the app does not run.
@@ -200,7 +201,7 @@ printf '{"services": {"%%s": %%s}}' "$1" %s >"$own"
 %s run --rm --no-deps -- "$@"
 `
 
-var shellVariable = regexp.MustCompile(`^[a-zA-Z_]\w*=`)
+var shellVariable = lazy.Compile(`^[a-zA-Z_]\w*=`)
 
 // writeRunScript offers "compose run" behind the gate. The script adds a file of its own, because the service may be in an inactive profile.
 func (in Input) writeRunScript() error {

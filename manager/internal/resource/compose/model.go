@@ -7,12 +7,12 @@ import (
 	"fmt"
 	"maps"
 	"path"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/regent/regent/internal/lazy"
 	"github.com/regent/regent/policy/resource/project"
 )
 
@@ -170,7 +170,7 @@ func (m Model) AddsInit(name string) bool {
 }
 
 // namesInit matches the arguments of a script that ends by executing an init.
-var namesInit = regexp.MustCompile(`\s(/init|(/usr)?/sbin/init|(/usr)?/lib/systemd/systemd)\s*$`)
+var namesInit = lazy.Compile(`\s(/init|(/usr)?/sbin/init|(/usr)?/lib/systemd/systemd)\s*$`)
 
 // restartRule returns what the files say about the restarts of a service.
 func (m Model) restartRule(name string) project.RestartRule {

@@ -19,6 +19,7 @@ import (
 
 	"github.com/regent/regent/internal/host/disk"
 	"github.com/regent/regent/internal/host/procinfo"
+	"github.com/regent/regent/internal/lazy"
 	"github.com/regent/regent/manager/internal/app/lacks"
 	"github.com/regent/regent/manager/internal/resource/systemd"
 	"github.com/regent/regent/policy"
@@ -182,7 +183,7 @@ func (m Model) checkNetworks(ctx context.Context, d Daemon) error {
 	return lacks.Join(errs...)
 }
 
-var checksLabels = regexp.MustCompile(`^v?(2\.|5\.[0-3]\.)`)
+var checksLabels = lazy.Compile(`^v?(2\.|5\.[0-3]\.)`)
 
 // external is a network or a volume that the project does not make.
 type external struct{ kind, name string }

@@ -11,12 +11,12 @@ import (
 	"maps"
 	"os"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 	"syscall"
 
 	"github.com/regent/regent/internal/host/disk"
+	"github.com/regent/regent/internal/lazy"
 	"github.com/regent/regent/manager/internal/resource/systemd"
 	"github.com/regent/regent/policy/standby"
 )
@@ -95,7 +95,7 @@ func SourceOf(f standby.Fingerprint, projectFile string) (file string, isSetting
 }
 
 // ofHost matches the files that each machine has in its own version.
-var ofHost = regexp.MustCompile(`^/etc/(hosts|hostname|resolv\.conf|passwd|group|os-release)$`)
+var ofHost = lazy.Compile(`^/etc/(hosts|hostname|resolv\.conf|passwd|group|os-release)$`)
 
 // MountedPaths returns the paths that the containers get from the machine, or nothing if the project can't be read now.
 func (p App) MountedPaths() []string {
@@ -143,7 +143,7 @@ func smallContent(file string, info os.FileInfo) []byte {
 }
 
 // assignment takes a quoted value whole, because its later lines must not count as names: they may be a secret.
-var assignment = regexp.MustCompile(`(?ms)^[ \t]*(?:export[ \t]+)?([\w.-]+)[ \t]*[=:][ \t]*(?:"((?:\\.|[^"\\])*)"|'((?:\\.|[^'\\])*)'|([^\n]*))`)
+var assignment = lazy.Compile(`(?ms)^[ \t]*(?:export[ \t]+)?([\w.-]+)[ \t]*[=:][ \t]*(?:"((?:\\.|[^"\\])*)"|'((?:\\.|[^'\\])*)'|([^\n]*))`)
 
 // assignments returns the variables of a file such as .env. It does not replace the variables in their values.
 func assignments(text string) map[string]string {

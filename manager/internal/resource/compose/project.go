@@ -15,7 +15,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -24,6 +23,7 @@ import (
 
 	"github.com/regent/regent/internal/host/disk"
 	"github.com/regent/regent/internal/host/procinfo"
+	"github.com/regent/regent/internal/lazy"
 	"github.com/regent/regent/manager/internal/app/lacks"
 )
 
@@ -117,9 +117,9 @@ func (p Project) fileFlags() []string {
 }
 
 var (
-	missingFile     = regexp.MustCompile(`(?:stat|open) (/[^:\n]+): no such file`)
-	missingVariable = regexp.MustCompile(`required variable "?(\w+)"? is missing a value`)
-	version1        = regexp.MustCompile(`^v?[01]\.`) // some builds of later versions call themselves "dev"
+	missingFile     = lazy.Compile(`(?:stat|open) (/[^:\n]+): no such file`)
+	missingVariable = lazy.Compile(`required variable "?(\w+)"? is missing a value`)
+	version1        = lazy.Compile(`^v?[01]\.`) // some builds of later versions call themselves "dev"
 )
 
 // load asks compose what the files mean. Its errors don't quote compose, which may quote a secret.
@@ -224,7 +224,7 @@ func (m Model) advice(verb string) string {
 	return fmt.Sprintf("run in %s: %s %s", filepath.Dir(m.File), strings.Join(words, " "), verb)
 }
 
-var plainInShell = regexp.MustCompile(`^[\w./:,@+-]+$`)
+var plainInShell = lazy.Compile(`^[\w./:,@+-]+$`)
 
 // quoted returns a word for a shell.
 func quoted(word string) string {

@@ -5,15 +5,15 @@ package compose
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 
 	"github.com/regent/regent/internal/host/procinfo"
+	"github.com/regent/regent/internal/lazy"
 	"github.com/regent/regent/policy/resource/project"
 )
 
 // firstOnly matches the command lines of s6-overlay and systemd, which exit unless they are process 1.
-var firstOnly = regexp.MustCompile(`^(/package/admin/s6[^\x00]*/s6-svscan|[^\x00]*/systemd|(/usr)?/sbin/init)\x00`)
+var firstOnly = lazy.Compile(`^(/package/admin/s6[^\x00]*/s6-svscan|[^\x00]*/systemd|(/usr)?/sbin/init)\x00`)
 
 // checkRunning refuses such a project, so that nothing stops it.
 func (m Model) checkRunning(ctx context.Context, d Daemon, all []Container) error {

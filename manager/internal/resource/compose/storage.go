@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"maps"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/regent/regent/internal/host/procinfo"
+	"github.com/regent/regent/internal/lazy"
 	"github.com/regent/regent/policy/appdata/trap"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/status"
@@ -198,7 +198,7 @@ type place struct {
 }
 
 // ofMachine matches what describes a machine, or ends with its boot. Some machines lack these files.
-var ofMachine = regexp.MustCompile(`^/(proc|sys|dev|(var/)?run|(usr/)?lib/modules|etc/(localtime|timezone|machine-id)|tmp/\.X11-unix)(/|$)`)
+var ofMachine = lazy.Compile(`^/(proc|sys|dev|(var/)?run|(usr/)?lib/modules|etc/(localtime|timezone|machine-id)|tmp/\.X11-unix)(/|$)`)
 
 func (s store) keepsData(at place) bool {
 	isScratch := ofMachine.MatchString(s.dir) || trap.IsScratch(string(s.name))

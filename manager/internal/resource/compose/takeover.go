@@ -12,11 +12,11 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/regent/regent/internal/host/disk"
+	"github.com/regent/regent/internal/lazy"
 	"github.com/regent/regent/policy/resource/project"
 )
 
@@ -112,7 +112,7 @@ func (m Model) factsOf(c Container, all []Container) project.OldContainer {
 	return f
 }
 
-var anonymous = regexp.MustCompile(`^[0-9a-f]{64}$`)
+var anonymous = lazy.Compile(`^[0-9a-f]{64}$`)
 
 // lostData describes a volume or a directory that a new container would not have.
 func (m Model) lostData(c Container) string {

@@ -8,13 +8,13 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/regent/regent/internal/host/procinfo"
+	"github.com/regent/regent/internal/lazy"
 )
 
 // Which paths in /etc belong to the packages of a service?
@@ -149,8 +149,8 @@ func (q *query) ask(args []string, about string) string {
 }
 
 var (
-	ownerLine   = regexp.MustCompile(`(?m)^([\w+.-]+)(?::\w+)?[:,] `)
-	packageName = regexp.MustCompile(`\w[\w+.-]*`)
+	ownerLine   = lazy.Compile(`(?m)^([\w+.-]+)(?::\w+)?[:,] `)
+	packageName = lazy.Compile(`\w[\w+.-]*`)
 )
 
 // tools are the packages whose programs only start a service. dpkg calls most of them essential.

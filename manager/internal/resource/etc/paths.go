@@ -2,15 +2,16 @@ package etc
 
 import (
 	"path"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/regent/regent/internal/lazy"
 )
 
 // Which paths are settings of a service? These rules have no I/O.
 
 // leftover matches what editors, package managers and regent leave beside the settings.
-var leftover = regexp.MustCompile(`^(\.#.*|#.*#|.*~|\..*\.sw[a-p]|\.git|\.regent-.*|zz-regent\.conf|.*\.set-aside-.*|` +
+var leftover = lazy.Compile(`^(\.#.*|#.*#|.*~|\..*\.sw[a-p]|\.git|\.regent-.*|zz-regent\.conf|.*\.set-aside-.*|` +
 	`.*\.(dpkg-[a-z]+|ucf-[a-z]+|rpm(new|save|orig)|bak|old|orig|save|tmp|lock|pid|log))$`)
 
 func isLeftover(name string) bool { return leftover.MatchString(name) }
@@ -69,7 +70,7 @@ func stemOf(name string) string {
 	return stem
 }
 
-var absolutePath = regexp.MustCompile(`(?:^|[\s"'=:,(<]|^-\w)(/[\w@+*./-]+)`)
+var absolutePath = lazy.Compile(`(?:^|[\s"'=:,(<]|^-\w)(/[\w@+*./-]+)`)
 
 func pathsIn(text string) (paths []string) {
 	for _, found := range absolutePath.FindAllStringSubmatch(text, -1) {

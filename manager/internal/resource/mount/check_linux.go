@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -18,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/regent/regent/internal/host/procinfo"
+	"github.com/regent/regent/internal/lazy"
 	"github.com/regent/regent/manager/internal/app/lacks"
 	"github.com/regent/regent/manager/local/samehost"
 	"github.com/regent/regent/policy/config"
@@ -187,7 +187,7 @@ func (v volume) refuseMounted(table []entry) error {
 	return nil
 }
 
-var mountSetting = regexp.MustCompile(`(?m)^\s*(?:What|Where)\s*=\s*(.*\S)`)
+var mountSetting = lazy.Compile(`(?m)^\s*(?:What|Where)\s*=\s*(.*\S)`)
 
 // refuseListed returns an error if systemd could mount the disk on a standby. The option noauto does not
 // prevent that, because RequiresMountsFor= ignores it.

@@ -5,16 +5,16 @@ import (
 	"encoding/json"
 	"fmt"
 	"os/exec"
-	"regexp"
 	"strings"
 	"time"
 
 	"github.com/regent/regent/internal/async"
+	"github.com/regent/regent/internal/lazy"
 	"github.com/regent/regent/policy/resource/service"
 )
 
 // routine matches what systemd says at each end of a unit. It would push the cause out of the app's last lines.
-var routine = regexp.MustCompile(`^Failed to start |: (Failed with result|Consumed .* CPU time|Deactivated successfully|Control process exited|Can't open PID file .*\(yet\?\))`)
+var routine = lazy.Compile(`^Failed to start |: (Failed with result|Consumed .* CPU time|Deactivated successfully|Control process exited|Can't open PID file .*\(yet\?\))`)
 
 // followJournal prints the unit's journal from now on. end() prints the last lines: journalctl gets them up to 250 ms late.
 // For a daemon it waits at most a second, because the next copy waits too. The end of the stand-in then kills journalctl.

@@ -2,10 +2,10 @@ package unit
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/regent/regent/internal/lazy"
 	"github.com/regent/regent/policy/trouble"
 )
 
@@ -22,11 +22,11 @@ type vertex struct {
 type graph func(name string) vertex
 
 var (
-	bootTarget = regexp.MustCompile(`^(local-fs|remote-fs|sysinit|basic|multi-user|graphical|default)\.target$`)
+	bootTarget = lazy.Compile(`^(local-fs|remote-fs|sysinit|basic|multi-user|graphical|default)\.target$`)
 	// The option _netdev proves nothing: ext4 on iSCSI has it too.
-	madeForSharing = regexp.MustCompile(`^(nfs4?|cifs|smb3|smbfs|afs|9p|virtiofs|lustre|gfs2?|ocfs2|gpfs|beegfs|pvfs2|(fuse\.)?(ceph|glusterfs|sshfs|davfs|s3fs|rclone|juicefs|moosefs))$`)
-	withoutDisk    = regexp.MustCompile(`^((tmp|ram|hugetlb|config|debug|trace|rpc_pipe|squash|sys)fs|nfsd|proc|mqueue|bpf|binfmt_misc|fusectl)$`)
-	remoteSource   = regexp.MustCompile(`^(//|[^/=]+:/)`)
+	madeForSharing = lazy.Compile(`^(nfs4?|cifs|smb3|smbfs|afs|9p|virtiofs|lustre|gfs2?|ocfs2|gpfs|beegfs|pvfs2|(fuse\.)?(ceph|glusterfs|sshfs|davfs|s3fs|rclone|juicefs|moosefs))$`)
+	withoutDisk    = lazy.Compile(`^((tmp|ram|hugetlb|config|debug|trace|rpc_pipe|squash|sys)fs|nfsd|proc|mqueue|bpf|binfmt_misc|fusectl)$`)
+	remoteSource   = lazy.Compile(`^(//|[^/=]+:/)`)
 )
 
 // isDisk reports whether two machines must not have this mount at once.

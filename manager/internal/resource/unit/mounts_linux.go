@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"context"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/regent/regent/internal/host/disk"
+	"github.com/regent/regent/internal/lazy"
 	"github.com/regent/regent/manager/internal/resource/systemd"
 	"github.com/regent/regent/policy/trouble"
 )
@@ -57,4 +57,4 @@ func vertexOf(name string, all map[string]any, isApp func(string) bool) vertex {
 	return v
 }
 
-var bindOption = regexp.MustCompile(`(?m)^Options\s*=.*\br?bind\b`)
+var bindOption = lazy.Compile(`(?m)^Options\s*=.*\br?bind\b`)

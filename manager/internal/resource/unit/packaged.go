@@ -2,13 +2,13 @@ package unit
 
 import (
 	"path/filepath"
-	"regexp"
 	"slices"
 
 	"github.com/regent/regent/internal/host/disk"
+	"github.com/regent/regent/internal/lazy"
 )
 
-var instance = regexp.MustCompile(`@.*\.`)
+var instance = lazy.Compile(`@.*\.`)
 
 // IsPackaged reports whether a package has brought a unit, its template, or the script from which systemd generates it.
 func IsPackaged(name string) bool {

@@ -4,15 +4,16 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/regent/regent/internal/lazy"
 )
 
 // unitDirs are those of systemd.unit(5) in which people and packages put units. The first one wins.
 var unitDirs = []string{"/etc/systemd/system", "/run/systemd/system", "/usr/local/lib/systemd/system", "/lib/systemd/system", "/usr/lib/systemd/system"}
 
-var restartLine = regexp.MustCompile(`(?m)^[ \t]*Restart[ \t]*=[ \t]*([a-z-]*)`)
+var restartLine = lazy.Compile(`(?m)^[ \t]*Restart[ \t]*=[ \t]*([a-z-]*)`)
 
 // OwnRestart returns the unit's setting Restart, or "" if it has none. It reads the files, because systemd shows the
 // value of regent's drop-in.

@@ -8,11 +8,12 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
-	"regexp"
 	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/internal/lazy"
 )
 
 const (
@@ -24,9 +25,9 @@ const (
 )
 
 var (
-	workPrefix    = regexp.MustCompile(`"/[^"]*\.copy-[0-9a-f]{16}/(` + stageName + "|" + twinName + `)/`)
-	setsAttribute = regexp.MustCompile(`^rsync: (\[\w+\] )?(rsync_xal_set|copy_xattrs|set_acl): `)
-	namedFile     = regexp.MustCompile(`set_acl: \w+\((.*), \w+\): |"(.*?)"(?:[ ,:]|$)`)
+	workPrefix    = lazy.Compile(`"/[^"]*\.copy-[0-9a-f]{16}/(` + stageName + "|" + twinName + `)/`)
+	setsAttribute = lazy.Compile(`^rsync: (\[\w+\] )?(rsync_xal_set|copy_xattrs|set_acl): `)
+	namedFile     = lazy.Compile(`set_acl: \w+\((.*), \w+\): |"(.*?)"(?:[ ,:]|$)`)
 
 	// The reserve keeps the disk from being full, so ENOSPC is about the room for one file's attributes.
 	errLargeAttribute = errors.New("its extended attributes or its ACL are too large for this file system: ext4 holds 4 kB. " +

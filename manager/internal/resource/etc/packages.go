@@ -6,11 +6,11 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/regent/regent/internal/host/procinfo"
@@ -26,6 +26,10 @@ type manager struct {
 	rootFlag  string
 
 	owner, needs, files, digests []string
+
+	everything   []string // prints "PACKAGE: FILE" for all files, and takes no more arguments
+	hasWildcards bool     // in the argument of owner
+	followsLinks bool     // owner also finds a file through a link to its directory
 }
 
 var managers = []manager{
@@ -33,11 +37,15 @@ var managers = []manager{
 		program: "dpkg-query", databases: []string{"/var/lib/dpkg/status"}, rootFlag: "--admindir=%s/var/lib/dpkg",
 		owner: []string{"--search"}, needs: []string{"--show", "--showformat=${Essential}|${Depends}"}, files: []string{"--listfiles"},
 		digests: []string{"--show", "--showformat=${Conffiles}"},
+
+		everything: []string{"--search", "*"}, hasWildcards: true,
 	},
 	{
 		program: "rpm", databases: []string{"/var/lib/rpm/rpmdb.sqlite", "/var/lib/rpm/Packages", "/var/lib/rpm/Packages.db", "/usr/lib/sysimage/rpm/rpmdb.sqlite"}, rootFlag: "--dbpath=%s/var/lib/rpm",
 		owner: []string{"--query", `--queryformat=%{NAME}: \n`, "--file"}, needs: []string{"--query", "--requires"}, files: []string{"--query", "--list"},
 		digests: []string{"--query", `--queryformat=[%{FILENAMES} %{FILEDIGESTS}\n]`},
+
+		everything: []string{"--query", "--all", `--queryformat=[%{=NAME}: %{FILENAMES}\n][%{=NAME}: %{PROVIDENAME}\n]`}, followsLinks: true,
 	},
 }
 
@@ -57,9 +65,6 @@ func (p *packages) hasBrought(file string, text []byte) bool {
 	return slices.Contains(p.owned, file) // an edit of such a unit file would not outlast an upgrade
 }
 
-// asking keeps thirty units from starting thirty queries at once.
-var asking sync.Mutex
-
 // settings returns the paths of the packages that own the files.
 func (p *packages) settings(root string, files []string) (_ []string, ok bool) {
 	if isDpkgAtWork(root) || procinfo.RPMWorks(root) {
@@ -75,12 +80,12 @@ func (p *packages) settings(root string, files []string) (_ []string, ok bool) {
 	if question == p.question {
 		return p.paths, true
 	}
-	asking.Lock()
-	defer asking.Unlock()
+	shared.lock()
+	defer shared.unlock()
 	var paths, owned []string
 	digests := digestsOfUCF(root)
 	for _, m := range present {
-		q := query{manager: m, root: root, found: digests}
+		q := query{manager: m, root: root, known: shared.of(m, root), found: digests}
 		paths = append(paths, q.settings(files)...)
 		if q.failed {
 			return nil, false
@@ -124,6 +129,7 @@ func (m manager) state(root string) string {
 type query struct {
 	manager
 	root   string
+	known  *answers
 	found  map[string]string // gets the digests
 	owned  []string
 	failed bool
@@ -131,27 +137,42 @@ type query struct {
 
 // ask returns "" for an unknown file or package.
 func (q *query) ask(args []string, about string) string {
+	args = slices.Concat(args, []string{about})
+	question := strings.Join(args, "\x00")
+	if text, isKnown := q.known.texts[question]; isKnown {
+		return text
+	}
+	var text strings.Builder
+	if !q.run(args, &text) {
+		text.Reset()
+	}
+	if !q.failed {
+		q.known.texts[question] = text.String()
+	}
+	return text.String()
+}
+
+// run reports whether the manager has succeeded. An exit code is an answer too, so it does not fail the query.
+func (q *query) run(args []string, out io.Writer) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	if q.root != "" {
 		args = append([]string{fmt.Sprintf(q.rootFlag, q.root)}, args...)
 	}
-	cmd := exec.CommandContext(ctx, q.program, slices.Concat(args, []string{about})...)
+	cmd := exec.CommandContext(ctx, q.program, args...)
 	cmd.Env = append(os.Environ(), "LC_ALL=C")
-	out, err := cmd.Output()
+	cmd.Stdout = out
+	err := cmd.Run()
 	if err == nil {
-		return string(out)
+		return true
 	}
 	exit, ran := errors.AsType[*exec.ExitError](err)
 	isAnswer := ran && exit.Exited() || errors.Is(err, exec.ErrNotFound)
 	q.failed = q.failed || !isAnswer
-	return ""
+	return false
 }
 
-var (
-	ownerLine   = lazy.Compile(`(?m)^([\w+.-]+)(?::\w+)?[:,] `)
-	packageName = lazy.Compile(`\w[\w+.-]*`)
-)
+var packageName = lazy.Compile(`\w[\w+.-]*`)
 
 // tools are the packages whose programs only start a service. dpkg calls most of them essential.
 var tools = []string{"bash", "coreutils", "util-linux", "systemd", "sudo", "podman", "docker.io", "docker-ce-cli"}
@@ -192,18 +213,4 @@ func (q *query) noteDigests(name string) {
 			q.found[words[0]] = words[1]
 		}
 	}
-}
-
-// ownerOf tries both names of a file, because /lib is a link to /usr/lib.
-func (q *query) ownerOf(file string) string {
-	other, inUsr := strings.CutPrefix(file, "/usr")
-	if !inUsr {
-		other = "/usr" + file
-	}
-	for _, name := range []string{file, other} {
-		if found := ownerLine.FindStringSubmatch(q.ask(q.owner, name)); found != nil {
-			return found[1]
-		}
-	}
-	return ""
 }

@@ -15,8 +15,10 @@ type Unit string
 
 // Slice returns the name of the unit's slice. In such a name, a dash would begin another level.
 func (u Unit) Slice() string {
-	return "regent-" + strings.NewReplacer("-", `\x2d`, "@", `\x40`, "/", `\x2f`).Replace(string(u)) + ".slice"
+	return "regent-" + sliceEscapes.Replace(string(u)) + ".slice"
 }
+
+var sliceEscapes = strings.NewReplacer("-", `\x2d`, "@", `\x40`, "/", `\x2f`)
 
 // UnitSlices holds the slices of all units and projects.
 const UnitSlices = cgroup.Root + "/regent.slice"

@@ -86,7 +86,7 @@ func (w *watch) end() (all []Container) {
 // start returns when compose has started all services. compose gives up if a service ends while another waits for it.
 // So it runs again after the restart of such a service, without the services that have finished.
 func (w *watch) start(ctx context.Context) (err error) {
-	defer systemd.StayAwake()()
+	defer systemd.StayAwake(w.name)()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(w.over, func() { time.AfterFunc(lastWordsMax, cancel) })()

@@ -36,14 +36,41 @@ func NewStirs() Stirs {
 // Await returns within a Tick after the processes of the slice or their groups have changed, and sometimes without a change.
 func (s Stirs) Await(ctx context.Context) { async.ReceiveWithin(ctx, s, async.UntilBeat(sleepMax)) }
 
-// StayAwake makes a stand-in stir itself, so that the tripwire of a start needs no node.
-func StayAwake() (stop func()) {
+// StayAwake makes a stand-in stir itself, so that the tripwire of a start needs no node. It sleeps until systemd makes a cgroup
+// in the slice. From then on it wakes at each Tick, because the kernel does not tell of a new process group.
+func StayAwake(name string) (stop func()) {
+	unit := samehost.Unit(name)
+	return stayAwake(unit.Cgroup(), unit.Gone)
+}
+
+func stayAwake(slice cgroup.Dir, isGone func() bool) (stop func()) {
 	return async.Start(context.Background(), func(ctx context.Context) {
 		for more := true; more; {
+			if isGone() {
+				awaitCgroup(ctx, slice, isGone)
+			}
 			more = async.Sleep(ctx, Tick)
 			_ = unix.Kill(os.Getpid(), stirSignal)
 		}
 	})
+}
+
+// cgroupSignal is not stirSignal, because a stand-in must not wake from its own stir. Go ignores it, unless it is asked for.
+const cgroupSignal = unix.SIGIO
+
+// awaitCgroup returns when the slice may have got a cgroup. It returns at once if the kernel can't tell.
+func awaitCgroup(ctx context.Context, slice cgroup.Dir, isGone func() bool) {
+	changed := make(chan os.Signal, 1)
+	signal.Notify(changed, cgroupSignal)
+	defer signal.Stop(changed)
+	end, err := slice.SignalFirstChild(cgroupSignal)
+	if err != nil {
+		return
+	}
+	defer end()
+	if isGone() { // the cgroup may have come before the kernel was asked
+		async.Receive(ctx, changed)
+	}
 }
 
 // Stir wakes a stand-in now.

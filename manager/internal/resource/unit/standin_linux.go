@@ -106,7 +106,7 @@ func openGate(ctx context.Context, k Keeper, env []string) (*os.File, error) {
 }
 
 func start(ctx context.Context, name string, kind service.Kind) (st service.State, err error) {
-	defer systemd.StayAwake()()
+	defer systemd.StayAwake(name)()
 	if kind == service.Job {
 		return startJob(ctx, name)
 	}

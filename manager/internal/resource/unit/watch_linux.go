@@ -44,7 +44,7 @@ func watch(ctx context.Context, name string, kind service.Kind, st *service.Stat
 
 // awaitReturn returns nil as soon as the unit runs again. If whoever has stopped the unit does not start it, awaitReturn does.
 func awaitReturn(ctx context.Context, name string, kind service.Kind, st *service.State, p *presence) error {
-	defer systemd.StayAwake()()
+	defer systemd.StayAwake(name)()
 	for away := (service.Absence{Since: time.Now(), ByPackage: procinfo.Installing()}); ; async.Sleep(ctx, 2*systemd.Tick) {
 		s, err := look(ctx, name, *st)
 		if *st = s.State; ctx.Err() != nil {

@@ -16,6 +16,9 @@ import (
 // routine matches what systemd says at each end of a unit. It would push the cause out of the app's last lines.
 var routine = lazy.Compile(`^Failed to start |: (Failed with result|Consumed .* CPU time|Deactivated successfully|Control process exited|Can't open PID file .*\(yet\?\))`)
 
+// quickStop is how long the lines of a stop may wait for its end.
+const quickStop = time.Second
+
 // followJournal prints the unit's journal from now on. end() prints the last lines: journalctl gets them up to 250 ms late.
 // For a daemon it waits at most a second, because the next copy waits too. The end of the stand-in then kills journalctl.
 // A job gets more time: its last lines may be its whole output.
@@ -47,7 +50,10 @@ func followJournal(name string, kind service.Kind) (end func()) {
 	following, cancel := context.WithCancel(context.Background())
 	done := async.Go(func() {
 		read(following, "--follow", "--no-tail")
-		read(following, "--follow", "--no-tail") // the stop signal goes to the whole process group, and has ended the first one
+		// The stop signal goes to the whole process group, and has ended the first journalctl. Most stops need no second one.
+		if async.Sleep(following, quickStop) {
+			read(following, "--follow", "--no-tail")
+		}
 		if kind == service.Job {
 			syncJournal()
 		}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/host/cgroup"
+	"github.com/regent/regent/manager/local/samehost"
 )
 
 // ErrSilent means that systemd has not answered in time.
@@ -93,6 +94,23 @@ func HasJob(all map[string]any) bool {
 
 // Await glances at the unit until done() is true or fails. Signals would be quicker, but get lost with a connection.
 func (c Conn) Await(done func(Glance) (bool, error)) error {
+	return c.await(done, func(time.Duration) {})
+}
+
+// AwaitBegin waits while the start of an app's unit waits for other units. The kernel tells when that start begins. So the
+// pauses can grow longer, and delay only the news of a start that fails before its first process.
+func (c Conn) AwaitBegin() error {
+	unit := samehost.Unit(c.Name)
+	hasBegun := func(g Glance) (bool, error) { return g.Job == 0 || g.Active != "inactive", nil }
+	return c.await(hasBegun, func(limit time.Duration) {
+		ctx, cancel := context.WithTimeout(c.Ctx, min(limit, sleepMax))
+		defer cancel()
+		awaitCgroup(ctx, unit.Cgroup(), unit.Gone)
+	})
+}
+
+// await pauses for a tenth of the time that it has waited, up to half a second. Beyond that, sleepLonger() may use the whole tenth.
+func (c Conn) await(done func(Glance) (bool, error), sleepLonger func(limit time.Duration)) error {
 	const shortPause = 10 * time.Millisecond
 	for begin := time.Now(); ; {
 		g, err := c.Glance()
@@ -102,11 +120,16 @@ func (c Conn) Await(done func(Glance) (bool, error)) error {
 		if is, err := done(g); is || err != nil {
 			return err
 		}
-		pause := min(shortPause/2+time.Since(begin)/10, 5*Tick)
+		tenth := shortPause/2 + time.Since(begin)/10
+		pause := min(tenth, 5*Tick)
+		next := time.Now().Add(pause)
 		if pause > shortPause {
 			c.putDown()
 		}
-		async.Sleep(c.Ctx, pause)
+		if tenth > pause {
+			sleepLonger(tenth)
+		}
+		async.Sleep(c.Ctx, time.Until(next))
 	}
 }
 

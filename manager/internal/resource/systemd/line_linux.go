@@ -10,6 +10,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
+	"math/rand/v2"
 	"net"
 	"os"
 	"strconv"
@@ -71,7 +72,7 @@ func (e *exchange) putDown(l *line) {
 // dial returns a connection that has answered. It ends with ctx.
 func (e *exchange) dial(ctx context.Context) (*wire.Conn, error) {
 	if e.takesTurns {
-		awaitTurn(ctx)
+		awaitTurn(ctx, turnPath)
 	}
 	raw, err := new(net.Dialer).DialContext(ctx, "unix", e.socket)
 	if err != nil {
@@ -104,31 +105,72 @@ func awaitAnswer(ctx context.Context, bus *wire.Conn) error {
 }
 
 const (
-	turnFile File = ".turn"
-	turns         = 4
-	turnMax       = 5 * time.Second // a stand-in that somebody has stopped must not hold up the others for ever
+	turnFile  File = ".turn"
+	turns          = 4
+	turnMax        = 5 * time.Second // a stand-in that somebody has stopped must not hold up the others for ever
+	turnRetry      = time.Second     // the same for those that have queued behind it, while other turns are free
 )
 
+func turnPath(n int) string { return turnFile.Of(strconv.Itoa(n)) }
+
 // awaitTurn locks one of a few files until ctx ends. A turn only saves work, so no failure matters.
-func awaitTurn(ctx context.Context) {
-	for begin := time.Now(); time.Since(begin) < turnMax && ctx.Err() == nil; {
-		for n := range turns {
-			file, err := turnFile.Lock(strconv.Itoa(n), unix.LOCK_EX)
-			if err == nil {
-				context.AfterFunc(ctx, func() { _ = file.Close() })
-			}
-			if !errors.Is(err, unix.EWOULDBLOCK) {
-				return
-			}
+func awaitTurn(ctx context.Context, path func(n int) string) {
+	var queued <-chan struct{}
+	inLine, leaveLine := context.WithCancel(ctx)
+	for begin := time.Now(); time.Since(begin) < turnMax && ctx.Err() == nil && !takeFreeTurn(ctx, path); {
+		if queued == nil {
+			queued = queueForTurn(inLine, path(rand.N(turns)))
 		}
-		async.Sleep(ctx, min(Tick/10+time.Since(begin)/4, 2*Tick))
+		if async.ReceiveWithin(ctx, queued, turnRetry) {
+			context.AfterFunc(ctx, leaveLine)
+			return
+		}
 	}
+	leaveLine()
+}
+
+// takeFreeTurn is false only if others have all turns.
+func takeFreeTurn(ctx context.Context, path func(n int) string) bool {
+	for n := range turns {
+		if err := lockUntil(ctx, path(n), unix.LOCK_EX|unix.LOCK_NB); !errors.Is(err, unix.EWOULDBLOCK) {
+			return true
+		}
+	}
+	return false
+}
+
+// isQueued keeps threads from piling up behind a stopped stand-in, because nothing can break off the wait for a lock.
+var isQueued atomic.Bool
+
+// queueForTurn sleeps in the kernel, and closes the result when it has the turn. The result is nil while an earlier call sleeps.
+func queueForTurn(ctx context.Context, path string) <-chan struct{} {
+	if isQueued.Swap(true) {
+		return nil
+	}
+	return async.Go(func() {
+		defer isQueued.Store(false)
+		_ = lockUntil(ctx, path, unix.LOCK_EX)
+	})
+}
+
+// lockUntil unlocks the file when ctx ends, or at once if it has ended.
+func lockUntil(ctx context.Context, path string, how int) error {
+	file, err := os.OpenFile(path, os.O_CREATE|os.O_RDONLY, 0o600)
+	if err != nil {
+		return err
+	}
+	if err := unix.Flock(int(file.Fd()), how); err != nil {
+		_ = file.Close()
+		return err
+	}
+	context.AfterFunc(ctx, func() { _ = file.Close() })
+	return nil
 }
 
 // RemoveFilesDir removes FilesDir, unless a unit or a project has files there.
 func RemoveFilesDir() {
 	for n := range turns {
-		_ = os.Remove(turnFile.Of(strconv.Itoa(n)))
+		_ = os.Remove(turnPath(n))
 	}
 	_ = os.Remove(FilesDir)
 }

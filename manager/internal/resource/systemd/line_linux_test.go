@@ -2,11 +2,14 @@ package systemd
 
 import (
 	"bufio"
+	"context"
 	"encoding/binary"
 	"errors"
 	"io"
 	"net"
+	"path/filepath"
 	"runtime"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -14,7 +17,9 @@ import (
 	"time"
 
 	wire "github.com/godbus/dbus/v5"
+	"golang.org/x/sys/unix"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/tests/kit/wait"
 )
 
@@ -118,5 +123,41 @@ func TestASystemdThatHangsIsSilent(t *testing.T) {
 	})
 	if err := With(t.Context(), "a.service", 100*time.Millisecond, Conn.ResetFailed); !errors.Is(err, ErrSilent) {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestAStandInWaitsForATurnAndGivesItBack(t *testing.T) {
+	dir := t.TempDir()
+	path := func(n int) string { return filepath.Join(dir, strconv.Itoa(n)) }
+	countFree := func() (free int) {
+		ctx, unlock := context.WithCancel(t.Context())
+		defer unlock()
+		for n := range turns {
+			if lockUntil(ctx, path(n), unix.LOCK_SH|unix.LOCK_NB) == nil {
+				free++
+			}
+		}
+		return free
+	}
+	for _, givesUp := range []bool{false, true} {
+		others, endOthers := context.WithCancel(t.Context())
+		for n := range turns {
+			check(t, lockUntil(others, path(n), unix.LOCK_EX))
+		}
+		own, endOwn := context.WithCancel(t.Context())
+		done := async.Go(func() { awaitTurn(own, path) })
+		wait.For(t, "the stand-in has queued", isQueued.Load)
+		if givesUp {
+			endOwn()
+			<-done
+		}
+		endOthers()
+		<-done
+		wait.For(t, "the stand-in has left the queue", func() bool { return !isQueued.Load() })
+		if !givesUp {
+			wait.For(t, "the stand-in has one turn", func() bool { return countFree() == turns-1 })
+		}
+		endOwn()
+		wait.For(t, "all turns are free", func() bool { return countFree() == turns })
 	}
 }

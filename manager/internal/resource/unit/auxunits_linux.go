@@ -40,6 +40,9 @@ func (s conn) startAux(some ...systemd.AuxUnit) error {
 			return err
 		}
 	}
+	if err := s.AwaitBegin(); err != nil { // the marker starts after the unit
+		return err
+	}
 	_, err := s.Other(stopMarker.Of(s.Name)).Settle()
 	return err
 }

@@ -43,9 +43,11 @@ func (r *Reloader) noteOwners() {
 		notes.of = r.readNotes(used)
 		notes.config = used
 	}
+	apps := appsByUnit(used)
+	kept := sync.OnceValue(local.KeptUnits) // it reads the directories of all units
 	for unit, old := range notes.of {
-		next := r.nextNote(used, unit, old)
-		if next == old || !slices.Contains(local.KeptUnits(), unit) { // a released unit needs no note
+		next := r.nextNote(apps[unit], old)
+		if next == old || !slices.Contains(kept(), unit) { // a released unit needs no note
 			continue
 		}
 		err := unitnote.Write(unit, next)
@@ -78,11 +80,22 @@ func (r *Reloader) readNotes(c *config.Config) map[string]leaving.Note {
 	return all
 }
 
-func (r *Reloader) nextNote(c *config.Config, unit string, n leaving.Note) leaving.Note {
-	i := slices.IndexFunc(c.Apps, func(a config.App) bool { return a.Unit == unit })
-	isApp := i >= 0
+// appsByUnit returns the first app of each unit.
+func appsByUnit(c *config.Config) map[string]*config.App {
+	apps := map[string]*config.App{}
+	for i := range c.Apps {
+		if app := &c.Apps[i]; apps[app.Unit] == nil {
+			apps[app.Unit] = app
+		}
+	}
+	return apps
+}
+
+// nextNote takes nil for a unit that is no app any longer.
+func (r *Reloader) nextNote(configured *config.App, n leaving.Note) leaving.Note {
+	isApp := configured != nil
 	if isApp {
-		n.App, n.Self, n.Data, n.Ended = c.Apps[i].Name, r.Roster.Self, leaving.PlaceOf(c.Apps[i]), false
+		n.App, n.Self, n.Data, n.Ended = configured.Name, r.Roster.Self, leaving.PlaceOf(*configured), false
 	}
 	stored, err := r.Runners.Stamps.Watched(n.App)
 	if err != nil {

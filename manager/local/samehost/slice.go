@@ -58,10 +58,13 @@ func (u Unit) ProcessesInSlice() (pids []int) {
 	return pids
 }
 
-// processesOfService saves the search for cgroups if the slice has only that of the service.
+// processesOfService saves the search for cgroups if the slice has none, or only that of the service.
 func (u Unit) processesOfService() (pids []int, ok bool) {
-	if n, err := u.Cgroup().CountDescendants(); err != nil || n != 1 {
-		return nil, false
+	n, err := u.Cgroup().CountDescendants()
+	if err != nil {
+		return nil, os.IsNotExist(err)
+	} else if n != 1 {
+		return nil, n == 0
 	}
 	pids = u.Service().Members()
 	return pids, len(pids) > 0

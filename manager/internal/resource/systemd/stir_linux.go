@@ -15,6 +15,7 @@ import (
 
 	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/host/cgroup"
+	"github.com/regent/regent/internal/host/logins"
 	"github.com/regent/regent/manager/local/samehost"
 )
 
@@ -40,19 +41,35 @@ func (s Stirs) Await(ctx context.Context) { async.ReceiveWithin(ctx, s, async.Un
 // in the slice. From then on it wakes at each Tick, because the kernel does not tell of a new process group.
 func StayAwake(name string) (stop func()) {
 	unit := samehost.Unit(name)
-	return stayAwake(unit.Cgroup(), unit.Gone)
+	_ = unit.Cgroup().Create(0o755) // systemd takes it over. Without it, the start of each other unit would end the sleep
+	return async.Start(context.Background(), func(ctx context.Context) {
+		cpu := cgroup.NewMeter(unit.Cgroup())
+		defer cpu.Close()
+		mayHaveRun := func() bool { return cpu.MayHaveRun() || len(logins.Processes(unit.Service())) > 0 }
+		stirSelf(ctx, unit.Cgroup(), unit.Gone, mayHaveRun)
+	})
 }
 
-func stayAwake(slice cgroup.Dir, isGone func() bool) (stop func()) {
-	return async.Start(context.Background(), func(ctx context.Context) {
-		for more := true; more; {
+// stirSelf leaves out most stirs while the unit's processes sleep, because a new group needs the CPU. It stirs once more at its end.
+func stirSelf(ctx context.Context, slice cgroup.Dir, isGone, mayHaveRun func() bool) {
+	const afterRun, whileQuiet = 2, 10 // in Ticks; logind may move a process just after it has run
+	stir := func() { _ = unix.Kill(os.Getpid(), stirSignal) }
+	defer stir()
+	for quiet := 0; ; {
+		if quiet <= afterRun || quiet%whileQuiet == 0 {
+			stir()
 			if isGone() {
 				awaitCgroup(ctx, slice, isGone)
 			}
-			more = async.Sleep(ctx, Tick)
-			_ = unix.Kill(os.Getpid(), stirSignal)
 		}
-	})
+		if !async.Sleep(ctx, Tick) {
+			return
+		}
+		quiet++
+		if mayHaveRun() {
+			quiet = 0
+		}
+	}
 }
 
 // cgroupSignal is not stirSignal, because a stand-in must not wake from its own stir. Go ignores it, unless it is asked for.

@@ -1,8 +1,10 @@
 package systemd
 
 import (
+	"context"
 	"os"
 	"os/signal"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -34,7 +36,9 @@ func TestAStandInSleepsUntilItsSliceHasACgroup(t *testing.T) {
 			var looks atomic.Int32
 			stirs := NewStirs()
 			defer signal.Stop(stirs)
-			defer stayAwake(slice, func() bool { looks.Add(1); return disk.Missing(service) })()
+			isGone := func() bool { looks.Add(1); return disk.Missing(service) }
+			mayHaveRun := func() bool { looks.Add(1); return true }
+			defer async.Start(t.Context(), func(ctx context.Context) { stirSelf(ctx, slice, isGone, mayHaveRun) })()
 			wait.For(t, "the stand-in has stopped looking", func() bool {
 				before := looks.Load()
 				time.Sleep(3 * Tick)
@@ -51,6 +55,26 @@ func TestAStandInSleepsUntilItsSliceHasACgroup(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestAStandInLooksAtOnceAfterItsUnitHasRun(t *testing.T) {
+	const runsAt, endsAt = 5, 13
+	ctx, cancel := context.WithCancel(t.Context())
+	tick, lookedAt := 0, []int{}
+	isGone := func() bool { // follows each stir
+		lookedAt = append(lookedAt, tick)
+		return false
+	}
+	stirSelf(ctx, "", isGone, func() bool {
+		tick++
+		if tick == endsAt {
+			cancel()
+		}
+		return tick == runsAt
+	})
+	if want := []int{0, 1, 2, 5, 6, 7}; !slices.Equal(lookedAt, want) {
+		t.Errorf("it has looked at the ticks %v, want %v", lookedAt, want)
 	}
 }
 

@@ -51,9 +51,12 @@ func unmarkedLogins(st service.State) []logins.Login {
 
 // HasLostItsWork reports whether a unit that is no app yet has left its work to processes that neither systemd nor regent can find.
 func HasLostItsWork(name string) bool {
-	ctx, cancel := context.WithTimeout(context.Background(), systemd.AnswerMax)
-	defer cancel()
-	st, err := stateOf(ctx, name)
+	var st service.State
+	err := withService(context.Background(), name, systemd.AnswerMax, func(s conn) error {
+		all, err := s.traces()
+		st = s.stateFrom(all)
+		return err
+	})
 	if err != nil || !st.StopsOnlyItsCgroup() {
 		return false
 	}

@@ -41,7 +41,7 @@ func ReadOutline(name string) (o Outline, ok bool) {
 
 // Running returns the processes of a unit that runs without regent, and when it has started.
 func Running(name string) (pids []int, since time.Time) {
-	all, err := readProperties(name, conn.Properties)
+	all, err := readProperties(name, conn.traces)
 	main := int(systemd.Property[uint32](all, "MainPID"))
 	if err != nil || main == 0 {
 		return nil, time.Time{}

@@ -45,6 +45,14 @@ func (s conn) settings() (map[string]any, error) {
 	return settings.All, err
 }
 
+// traces returns the properties that tell of the unit's runs. An unloaded unit has none, and systemd would read its files to say so.
+func (s conn) traces() (map[string]any, error) {
+	if loaded, err := s.IsLoaded(); !loaded {
+		return nil, err
+	}
+	return s.Properties()
+}
+
 func commandsOf(all map[string]any, key string) (commands [][]string) {
 	for _, exec := range systemd.Property[[][]any](all, key) {
 		args, _ := exec[1].([]string)
@@ -199,9 +207,16 @@ func MayRun(name string) bool {
 	if systemd.CheckMachine() != nil {
 		return false
 	}
-	var g systemd.Glance
-	err := withService(context.Background(), name, systemd.AnswerMax, func(s conn) (err error) { g, err = s.Glance(); return err })
-	return err != nil || g.Active != "inactive" && g.Active != "failed"
+	var runs bool
+	err := withService(context.Background(), name, systemd.AnswerMax, func(s conn) error {
+		if loaded, err := s.IsLoaded(); !loaded { // a glance would load it
+			return err
+		}
+		g, err := s.Glance()
+		runs = g.Active != "inactive" && g.Active != "failed"
+		return err
+	})
+	return err != nil || runs
 }
 
 // StartTime returns the unit's TimeoutStartSec, and whether systemd is starting the unit now. The time is 0 if systemd does not tell.

@@ -23,7 +23,7 @@ func Describe(name string) (_ etc.Service, ok bool) {
 	s := describe(all)
 	s.Files = append(s.Files, filepath.Dir(dropInOf(name))) // systemd knows a new drop-in only after a reload
 	times := sync.OnceValue(func() map[string]any {
-		now, _ := readProperties(name, conn.Properties) // without them, each change counts
+		now, _ := readProperties(name, conn.traces) // without them, each change counts
 		return now
 	})
 	s.HasWritten = func(modified time.Time) bool { return wasChanging(times(), modified) }

@@ -38,11 +38,17 @@ type talk struct {
 const linger = 10 * time.Millisecond
 
 // With calls do(), and starts over if the connection breaks, as in "systemctl daemon-reexec".
+//
+// WorkMax begins only with a stand-in's turn. Otherwise a long line would look like a hang, and the app would move to another node.
 func With(ctx context.Context, name string, limit time.Duration, do func(Conn) error) error {
+	t := &talk{via: private}
+	if t.via.takesTurns && limit == WorkMax {
+		t.line = t.via.pickUp()
+		async.Receive(ctx, t.line.inTurn)
+	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	for ; ctx.Err() == nil; async.Sleep(ctx, 50*time.Millisecond) {
-		t := &talk{via: private}
 		err := do(Conn{t, ctx, name})
 		if t.broken {
 			t.putDown()
@@ -52,7 +58,9 @@ func With(ctx context.Context, name string, limit time.Duration, do func(Conn) e
 		if !t.broken && (err == nil || ctx.Err() == nil) {
 			return err
 		}
+		t = &talk{via: private}
 	}
+	t.putDown() // ctx may have ended before the first attempt
 	return ErrSilent
 }
 

@@ -28,6 +28,7 @@ import (
 type line struct {
 	users  int // guarded by exchange.mu
 	hangUp context.CancelFunc
+	inTurn chan struct{}   // closed when the wait for a turn is over
 	dialed <-chan struct{} // then bus or err is set
 	bus    *wire.Conn
 	err    error
@@ -52,8 +53,14 @@ func (e *exchange) pickUp() *line {
 	defer e.mu.Unlock()
 	if e.line == nil || e.line.users == 0 || e.line.isBroken() {
 		ctx, cancel := context.WithCancel(context.Background())
-		l := &line{hangUp: cancel}
-		l.dialed = async.Go(func() { l.bus, l.err = e.dial(ctx) })
+		l := &line{hangUp: cancel, inTurn: make(chan struct{})}
+		l.dialed = async.Go(func() {
+			if e.takesTurns {
+				awaitTurn(ctx, turnPath)
+			}
+			close(l.inTurn)
+			l.bus, l.err = e.dial(ctx)
+		})
 		e.line = l
 	}
 	e.line.users++
@@ -71,9 +78,6 @@ func (e *exchange) putDown(l *line) {
 
 // dial returns a connection that has answered. It ends with ctx.
 func (e *exchange) dial(ctx context.Context) (*wire.Conn, error) {
-	if e.takesTurns {
-		awaitTurn(ctx, turnPath)
-	}
 	raw, err := new(net.Dialer).DialContext(ctx, "unix", e.socket)
 	if err != nil {
 		return nil, err
@@ -107,8 +111,8 @@ func awaitAnswer(ctx context.Context, bus *wire.Conn) error {
 const (
 	turnFile  File = ".turn"
 	turns          = 4
-	turnMax        = 5 * time.Second // a stand-in that somebody has stopped must not hold up the others for ever
-	turnRetry      = time.Second     // the same for those that have queued behind it, while other turns are free
+	turnMax        = WorkMax / 2 // a stand-in that somebody has stopped must not hold up the others for ever
+	turnRetry      = time.Second // the same for those that have queued behind it, while other turns are free
 )
 
 func turnPath(n int) string { return turnFile.Of(strconv.Itoa(n)) }

@@ -2,7 +2,7 @@
 
 package install
 
-// How long do many units take? "make bench-units" runs this file and benchidle_test.go.
+// How long do many units take? "make bench-units" runs this file, benchcpu_test.go and benchidle_test.go.
 
 import (
 	"cmp"

@@ -53,12 +53,13 @@ type app struct {
 	looksUnder   policy.Nonce    // the claim to which found belongs
 	differs      bool            // see SettingsCompared
 	recheck      recheck
-	holderData   appdata.Report   // the last report of another node that had the data; it outlasts that node
-	chosenAt     Instant          // when this node has learned that an operator has accepted the data of a node
-	sawCopy      bool             // some report has depended on a holder; without one, anyHolder need not search them
-	releasedAt   policy.Time      // when this node learned that the app is free; 0: another node has it
-	givenUp      appdata.Parting  // see noteGivenUp
-	move         appdata.Move     // only in the head of a group
+	holderData   appdata.Report  // the last report of another node that had the data; it outlasts that node
+	chosenAt     Instant         // when this node has learned that an operator has accepted the data of a node
+	sawCopy      bool            // some report has depended on a holder; without one, anyHolder need not search them
+	releasedAt   policy.Time     // when this node learned that the app is free; 0: another node has it
+	givenUp      appdata.Parting // see noteGivenUp
+	move         appdata.Move    // only in the head of a group
+	turn         turn
 	steering     appdata.Steering // as last sent
 	toldSettings standby.Steering // as last sent
 	about        About            // without What
@@ -173,6 +174,7 @@ func (m *Machine) decideApp(a *app) {
 	m.followHead(a)
 	m.reconsider(a)
 	m.noteSlowStart(a)
+	m.decideTurn(a)
 	m.keepingOf(a).decide(m)
 	m.decideRecheck(a)
 	m.decideSetback(a)

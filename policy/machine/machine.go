@@ -51,6 +51,7 @@ import (
 	"github.com/regent/regent/policy/machine/internal/clock"
 	"github.com/regent/regent/policy/machine/internal/disk"
 	"github.com/regent/regent/policy/machine/internal/lease"
+	"github.com/regent/regent/policy/machine/internal/turns"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/standby"
 	"github.com/regent/regent/policy/trouble/fault"
@@ -155,6 +156,7 @@ type Machine struct {
 	requests   map[RequestID]*request
 	requestSeq RequestID
 	throttle   throttle
+	turns      turns.State
 	runs       map[InstanceID]*app
 	runSeq     InstanceID
 	callSeq    uint64

@@ -233,15 +233,25 @@ func (m *Machine) supervise(a *app) {
 
 // stopReason returns why this node should not run the app; empty: it should.
 func (m *facts) stopReason(a *app) string {
-	switch rec, why := a.rec, m.urgentStopReason(a); {
-	case why != "":
+	if why := m.urgentStopReason(a); why != "" {
 		return why
+	}
+	if why := m.plannedStopReason(a); why != "" && m.placer(a).turn != turnAwaited {
+		return why
+	}
+	if holder := m.returnsToHolder(a); holder != "" {
+		return fmt.Sprintf("%s has newer data", holder)
+	}
+	return ""
+}
+
+// plannedStopReason returns only the reasons that may wait for a turn. See turn.go.
+func (m *facts) plannedStopReason(a *app) string {
+	switch rec := a.rec; {
 	case m.isDrainedFor(a, m.cfg.Self):
 		return "the node is drained"
 	case rec != nil && m.live(rec.Next) && !m.mine(rec.Next):
 		return fmt.Sprintf("%s takes over", rec.Next.Node)
-	case m.returnsToHolder(a) != "":
-		return fmt.Sprintf("%s has newer data", m.returnsToHolder(a))
 	}
 	return ""
 }

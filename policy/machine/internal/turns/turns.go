@@ -1,0 +1,57 @@
+// Package turns (not for users) says when the next planned move may leave a node.
+//
+// Apps that stop together share the processors until the last one runs again, so each of them is down for the whole time.
+// A few moves at once keep the machines just as busy, and each app is down only for its own move.
+package turns
+
+import (
+	"slices"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine/internal/clock"
+)
+
+const (
+	// atOnce lets one move work while another waits for the store or for a copy.
+	atOnce = 3
+	// A move that takes longer than slowAfter mostly waits, as for an app that needs long to stop. Such a move gives its turn
+	// to two others. So the turns double while the moves are slow, and thirty slow apps don't take ten times as long as three.
+	slowAfter = 2 * time.Second
+	// forgetAfter keeps a move that never ends from adding a turn for good.
+	forgetAfter = time.Minute
+)
+
+// State has the planned moves that are under way from one node. The zero value has none.
+type State struct {
+	moves []move // the oldest first
+}
+
+type move struct {
+	app   policy.App
+	began clock.Instant
+}
+
+// Begin notes a move, which may also be one that has not waited for its turn.
+func (s *State) Begin(app policy.App, now clock.Instant) {
+	s.End(now, func(other policy.App) bool { return other == app })
+	s.moves = append(s.moves, move{app, now})
+}
+
+// End forgets the moves that are over.
+func (s *State) End(now clock.Instant, isOver func(policy.App) bool) {
+	s.moves = slices.DeleteFunc(s.moves, func(m move) bool { return now.Sub(m.began) >= forgetAfter || isOver(m.app) })
+}
+
+// NextAt returns when another move may begin, unless one ends before that.
+func (s *State) NextAt(now clock.Instant) clock.Instant {
+	for slow, m := range s.moves {
+		if quick := len(s.moves) - slow; quick < atOnce+slow {
+			break
+		}
+		if at := m.began.Add(slowAfter); at > now {
+			return at
+		}
+	}
+	return now
+}

@@ -10,11 +10,15 @@ import (
 	"slices"
 	"time"
 
+	"github.com/regent/regent/internal/async"
 	"github.com/regent/regent/internal/host/disk"
 	"github.com/regent/regent/manager/internal/storage/dircopy"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/appdata"
 )
+
+// settleTime lies between two tries. Files count as busy for up to 7 s after their last write, as when the app has just stopped.
+const settleTime = 3 * time.Second
 
 // backup is one run of the command.
 type backup struct {
@@ -48,8 +52,9 @@ func BackUp(ctx context.Context, cluster string, app policy.App, path string) (a
 		case !isBlurred:
 			return made, err
 		case try == triesMax:
-			return made, fmt.Errorf("regent gets no instant of the data: %w", err)
+			return made, fmt.Errorf("regent gets no instant of the data: %w. Or first stop the group, and all else that writes to its data", err)
 		}
+		async.Sleep(ctx, settleTime) // the next try fails if ctx has ended
 	}
 }
 

@@ -148,7 +148,10 @@ func (r *Restore) Do(ctx context.Context) error {
 	if !keepSending() { // from here on, Ctrl-C would only hide the result
 		return context.Cause(ctx)
 	}
-	if _, err := exchange(conn, request{App: r.app}); err != nil {
+	if send(conn, request{App: r.app}) != nil {
+		return fmt.Errorf("%s has given the restore up. A member of the group may have started meanwhile", r.Node)
+	}
+	if _, err := awaitAnswer(conn); err != nil {
 		return fmt.Errorf("%w; %w", err, ErrMayBeRestored)
 	}
 	return nil

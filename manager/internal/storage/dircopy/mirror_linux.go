@@ -57,10 +57,13 @@ func (f *fetch) mirrored() (Mirror, error) {
 		tally(&m.Before, e.path, e.ours)
 		after := e.committed().ours
 		tally(&m.After, e.path, after)
-		if after.exists() && after.user() == e.theirs.user() {
+		if !after.exists() || f.numericIDs { // the numbers of a container say nothing about the accounts of a machine
+			return nil
+		}
+		if after.user() == e.theirs.user() {
 			m.SameUsers[after.user()] = true
 		}
-		if after.exists() && after.group() == e.theirs.group() {
+		if after.group() == e.theirs.group() {
 			m.SameGroups[after.group()] = true
 		}
 		return nil

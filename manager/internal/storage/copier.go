@@ -44,6 +44,7 @@ type Copier struct {
 	mu       sync.Mutex
 	data     Data
 	schedule appdata.Schedule
+	deferral appdata.Deferral
 	attempt  *attempt       // nil: none is under way. Only its conclude removes it, so there is never a second one
 	stuck    error          // why the last recovery has failed
 	holds    map[*hold]bool // the instances that may use the directories. While there is one, no attempt touches them
@@ -113,7 +114,8 @@ func (c *Copier) copyIfDue(r appdata.Record, own appdata.Report) time.Duration {
 		}
 		return appdata.Never // its end wakes the watch
 	}
-	if due := c.schedule.DueAt(source); now < due && !c.instants.hurried {
+	deferred := c.deferral.Until(now, source, c.node.lastRound())
+	if due := max(c.schedule.DueAt(source), deferred); now < due && !c.instants.hurried {
 		return due - now
 	}
 	c.instants.hurried = false

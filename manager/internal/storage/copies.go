@@ -76,6 +76,9 @@ type Copies struct {
 	packages packages
 	touches  atomic.Int64 // that are under way
 
+	rounds     atomic.Int64 // how many apps have one
+	roundEnded atomic.Int64 // a time.Duration
+
 	reloaded chan struct{}
 
 	asides     *dircopy.Asides

@@ -48,8 +48,23 @@ func (c *Copies) RecordsChanged() {
 // Steer takes the action machine.SteerData. It does not block.
 func (c *Copies) Steer(app policy.App, s appdata.Steering) {
 	copier := c.Of(app)
-	copier.steering.Store(&s)
+	before := copier.steering.Swap(&s)
+	switch had, has := before.Round.ID != 0, s.Round.ID != 0; {
+	case has && !had:
+		c.rounds.Add(1)
+	case had && !has:
+		c.roundEnded.Store(int64(c.now()))
+		c.rounds.Add(-1)
+	}
 	copier.wake()
+}
+
+// lastRound returns when any app has last had a round of a planned move.
+func (c *Copies) lastRound() time.Duration {
+	if c.rounds.Load() > 0 {
+		return c.now()
+	}
+	return time.Duration(c.roundEnded.Load())
 }
 
 // Steering returns what Steer has got last.

@@ -59,7 +59,8 @@ func Check() error {
 }
 
 // nameConverter looks up the names of users and groups for the daemon, outside its chroot.
-const nameConverter = `while read -r kind id; do case $kind in uid) db=passwd;; *) db=group;; esac; ` +
+// The answer for root needs no process, and nearly each copy asks for it.
+const nameConverter = `while read -r kind id; do [ "$id" = 0 ] && echo root && continue; case $kind in uid) db=passwd;; *) db=group;; esac; ` +
 	`getent $db "$id" | { IFS=: read -r name rest; /usr/bin/env echo "$name"; }; done`
 
 // listedNames is like nameConverter, but takes the names from the file Source.Names.

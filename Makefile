@@ -277,7 +277,7 @@ bench: ## measures regent, Erlang and etcd, and writes the tables of docs/measur
 	go test ./tests/bench -v -count=1 -timeout 50m -runs=$(RUNS) -write $(BENCHFLAGS)
 	$(if $(findstring -run,$(BENCHFLAGS)),,$(MAKE) bench-units bench-copies)
 
-# Needs what "make installation" needs, and bind9 with bind9-dnsutils. To try one size: make bench-units UNITS=30 UNITFLAGS='-run TestBenchManyUnits'
+# Needs what "make installation" needs, etcd-server, and bind9 with bind9-dnsutils. To try one size: make bench-units UNITS=30 UNITFLAGS='-run TestBenchManyUnits'
 UNITS     ?= 1,10,30,100
 UNITFLAGS ?= -write
 bench-units: ARCHS = $(shell go env GOARCH)

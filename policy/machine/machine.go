@@ -75,10 +75,12 @@ type Config struct {
 	CopyOf policy.DiskID // what Disk was before the data directory was copied; empty: it is no copy
 	Voters []node.Name   // empty on an external NATS; see VotersChanged
 
-	Lock       policy.Lock   // of the data directory; empty: the apps may outlive this process, so its lock proves nothing
-	Calm       time.Duration // see policy.Calm
-	WasStopped bool          // the node's last process was told to stop
-	OnlyPeer   bool          // the node belongs to a Go program that lists no other peer; see IsAlone
+	Lock policy.Lock   // of the data directory; empty: the apps may outlive this process, so its lock proves nothing
+	Calm time.Duration // see policy.Calm
+
+	MovesAtOnce int  // 0: the usual number of planned moves. The simulation has too few apps to reach that
+	WasStopped  bool // the node's last process was told to stop
+	OnlyPeer    bool // the node belongs to a Go program that lists no other peer; see IsAlone
 
 	Lease         policy.Lease
 	Apps          []AppConfig // sorted by name

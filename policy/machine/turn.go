@@ -1,9 +1,16 @@
 package machine
 
-import "github.com/regent/regent/policy"
+import (
+	"cmp"
+
+	"github.com/regent/regent/policy"
+)
 
 // When does a drain or a failback stop an app? When its turn has come: see package turns. Until then it runs on as if
 // nothing were planned. Nothing else waits for a turn, so a shutdown and a failover move all apps at once.
+
+// movesAtOnce lets one planned move work while another waits for the store or for a copy.
+const movesAtOnce = 3
 
 // turn is only set in the app that places a group.
 type turn int
@@ -22,7 +29,9 @@ func (m *Machine) decideTurn(a *app) {
 		head.turn = turnNeedless
 	case head.turn == turnGiven:
 	case m.gainsNothingByWaiting(head) || m.hasFreeTurn():
-		m.giveTurn(head)
+		head.turn = turnGiven
+		m.turns.Begin(head.App, m.now)
+		m.touch(head) // other members may have been decided already
 	default:
 		head.turn = turnAwaited
 	}
@@ -47,7 +56,7 @@ func (m *facts) gainsNothingByWaiting(head *app) bool {
 
 func (m *Machine) hasFreeTurn() bool {
 	m.turns.End(m.now, m.hasMoved)
-	at := m.turns.NextAt(m.now)
+	at := m.turns.NextAt(m.now, cmp.Or(m.cfg.MovesAtOnce, movesAtOnce))
 	return at <= m.now || m.passed(at)
 }
 
@@ -61,16 +70,4 @@ func (m *facts) hasMoved(name policy.App) bool {
 		return head.run != nil && head.turn != turnGiven
 	}
 	return m.isRunning(head)
-}
-
-// giveTurn takes the group's dependencies along, because it could not start again while they wait for their turn.
-func (m *Machine) giveTurn(head *app) {
-	head.turn = turnGiven
-	m.turns.Begin(head.App, m.now)
-	m.touch(head)
-	for _, b := range m.needs(head) {
-		if b = m.placer(b); b.turn != turnGiven && m.leavesAsPlanned(b) {
-			m.giveTurn(b)
-		}
-	}
 }

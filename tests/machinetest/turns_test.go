@@ -67,7 +67,7 @@ func TestAnUndrainCallsOffTheMovesThatWait(t *testing.T) {
 	}
 }
 
-func TestAnAppTakesItsDependencyAlong(t *testing.T) {
+func TestAnAppDoesNotWaitForTheTurnOfItsDependency(t *testing.T) {
 	apps := numberedApps(30, "n1", "n2")
 	apps[0].After = []policy.App{"a129"}
 	c := clusterWith(t, apps...)

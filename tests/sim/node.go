@@ -137,7 +137,7 @@ func (w *World) config(a *simNode, nonce policy.Nonce) machine.Config {
 		FirstBoot: w.Knobs.Nodes, Memory: a.disk, Version: "sim",
 		Disk: a.diskID(), Lock: w.lockOf(a), Voters: w.Knobs.Nodes[:w.Knobs.Voters],
 		Calm:  a.lease.TTL, // so short that the checkers' time limits include it
-		NewID: w.id,
+		NewID: w.id, MovesAtOnce: 1,
 		Wall: func() policy.Time {
 			return policy.Time((w.now + a.host.date + a.host.service.gain(w.now)).Milliseconds())
 		},

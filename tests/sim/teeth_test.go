@@ -443,9 +443,6 @@ var packageTeeth = []tooth{
 	{name: "a drain stops all apps at once", pkg: "tests/machinetest", by: "TestPlannedMovesTakeTurns", edits: []edit{
 		{inMachine + "turn.go", "m.gainsNothingByWaiting(head) || m.hasFreeTurn()", "true"},
 	}},
-	{name: "an app stops before the turn of its dependency", pkg: "tests/machinetest", by: "TestAnAppTakesItsDependencyAlong", edits: []edit{
-		{inMachine + "turn.go", "b.turn != turnGiven && m.leavesAsPlanned(b)", "false"},
-	}},
 	{name: "apps move back to a node that keeps failing", pkg: "tests/machinetest", by: "TestAppsStayAwayFromANodeThatKeepsFailing", edits: []edit{
 		{inMachine + "failback.go", "m.untilCalm(a); longer > max(wait, 0)", "m.untilCalm(a); false"},
 	}},

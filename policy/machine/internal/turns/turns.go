@@ -13,8 +13,6 @@ import (
 )
 
 const (
-	// atOnce lets one move work while another waits for the store or for a copy.
-	atOnce = 3
 	// A move that takes longer than slowAfter mostly waits, as for an app that needs long to stop. Such a move gives its turn
 	// to two others. So the turns double while the moves are slow, and thirty slow apps don't take ten times as long as three.
 	slowAfter = 2 * time.Second
@@ -43,8 +41,8 @@ func (s *State) End(now clock.Instant, isOver func(policy.App) bool) {
 	s.moves = slices.DeleteFunc(s.moves, func(m move) bool { return now.Sub(m.began) >= forgetAfter || isOver(m.app) })
 }
 
-// NextAt returns when another move may begin, unless one ends before that.
-func (s *State) NextAt(now clock.Instant) clock.Instant {
+// NextAt returns when another move may begin, unless one ends before that. atOnce is the limit while all moves are quick.
+func (s *State) NextAt(now clock.Instant, atOnce int) clock.Instant {
 	for slow, m := range s.moves {
 		if quick := len(s.moves) - slow; quick < atOnce+slow {
 			break

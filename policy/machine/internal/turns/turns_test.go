@@ -25,7 +25,7 @@ func TestThirtyMoves(t *testing.T) {
 		start := clock.Instant(time.Hour)
 		for now := start; len(ends) < 30; now = now.Add(100 * time.Millisecond) {
 			s.End(now, func(app policy.App) bool { return ends[len(app)-1] <= now })
-			for len(ends) < 30 && s.NextAt(now) <= now {
+			for len(ends) < 30 && s.NextAt(now, 3) <= now {
 				ends = append(ends, now.Add(c.each))
 				s.Begin(policy.App(fmt.Sprintf("%*s", len(ends), "")), now) // the length of the name is the number
 			}

@@ -25,8 +25,8 @@ func TestBenchDrainWithCopies(t *testing.T) {
 	for _, n := range []int{1, 30} {
 		const app = "  d#: {command: [sleep, infinity], data: /srv/d#, copy_every: 10s, nats: false, nodes: [regent@a, regent@b, regent@c]}\n"
 		c.a.run(t, "sudo regent apply --yes /dev/stdin", benchHead, numbered(n, app))
+		c.awaitCalm(t)
 		for _, move := range []struct{ verb, to string }{{"drain", "regent@b"}, {"undrain", "regent@a"}} {
-			c.awaitCalm(t)
 			time.Sleep(12 * time.Second) // the first copies from this owner are over
 			rows = append(rows, c.timeMoves(t, n, move.verb, move.to))
 		}

@@ -219,7 +219,9 @@ func (m *Machine) supervise(a *app) {
 		if why != "" && m.keepingOf(a).holdsStop() && !m.isStoppedAlone(a) {
 			why = ""
 		}
-		if a.run.job.steer(m, a, why != ""); why != "" && m.turnToStop(a) && !m.awaitsJob(a) {
+		willStop := why != "" || m.placer(a).turn == turnAwaited // a new run would hold the move up
+		a.run.job.steer(m, a, willStop)
+		if why != "" && m.turnToStop(a) && !m.awaitsJob(a) {
 			m.stop(a, why)
 		}
 		m.followIdleness(a)
@@ -286,6 +288,7 @@ func (m *Machine) stop(a *app, why string) {
 	}
 	a.run.state = runStopping
 	m.heartbeat.changed = true
+	m.turns.Stops(a.App, m.now)
 	m.emitRun(a, a.run, audit.AppStopping, why)
 	a.run.job.announceStop(m, a, why)
 	m.do(StopApp{Run: a.run.id})

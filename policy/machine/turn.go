@@ -2,6 +2,7 @@ package machine
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/regent/regent/policy"
 )
@@ -28,13 +29,20 @@ func (m *Machine) decideTurn(a *app) {
 	case !m.leavesAsPlanned(head):
 		head.turn = turnNeedless
 	case head.turn == turnGiven:
-	case m.gainsNothingByWaiting(head) || m.hasFreeTurn():
+	case m.mayLeaveNow(head):
 		head.turn = turnGiven
 		m.turns.Begin(head.App, m.now)
 		m.touch(head) // other members may have been decided already
 	default:
 		head.turn = turnAwaited
 	}
+}
+
+func (m *Machine) mayLeaveNow(head *app) bool {
+	if m.gainsNothingByWaiting(head) || m.holdsUpAStart(head) {
+		return true
+	}
+	return !m.leavesAfterDependency(head) && m.hasFreeTurn()
 }
 
 func (m *facts) leavesAsPlanned(head *app) bool {
@@ -52,6 +60,23 @@ func (m *facts) gainsNothingByWaiting(head *app) bool {
 		}
 	}
 	return false
+}
+
+// holdsUpAStart reports whether another app is down, and can't start while this group is asked for. See awaitedApp.
+func (m *facts) holdsUpAStart(head *app) bool {
+	if !m.isAskedFor(head) {
+		return false
+	}
+	isMember := func(b *app) bool { return m.head(b) == head }
+	return slices.ContainsFunc(m.apps, func(b *app) bool {
+		isDown := b.rec != nil && !b.isStopped() && !m.isRunning(b)
+		return len(b.After) > 0 && isDown && slices.ContainsFunc(m.needs(b), isMember)
+	})
+}
+
+// leavesAfterDependency keeps a dependency from stopping in the middle of the group's start on the next node.
+func (m *facts) leavesAfterDependency(head *app) bool {
+	return slices.ContainsFunc(m.needs(head), func(b *app) bool { return m.leavesAsPlanned(m.placer(b)) })
 }
 
 func (m *Machine) hasFreeTurn() bool {

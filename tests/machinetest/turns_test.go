@@ -1,6 +1,7 @@
 package machinetest
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -50,7 +51,7 @@ func TestPlannedMovesTakeTurns(t *testing.T) {
 	want("a failback", "n1", 3, 10*time.Second, n1.boot)
 
 	n1.slowStop = 20 * time.Second
-	want("a drain of slow apps", "n2", 30, 28*time.Second, func() { n2.call(drain("n1")) })
+	want("a drain of slow apps", "n2", 30, 25*time.Second, func() { n2.call(drain("n1")) })
 }
 
 func TestAnUndrainCallsOffTheMovesThatWait(t *testing.T) {
@@ -67,14 +68,56 @@ func TestAnUndrainCallsOffTheMovesThatWait(t *testing.T) {
 	}
 }
 
-func TestAnAppDoesNotWaitForTheTurnOfItsDependency(t *testing.T) {
+func TestADependencyLeavesFirst(t *testing.T) {
 	apps := numberedApps(30, "n1", "n2")
-	apps[0].After = []policy.App{"a129"}
+	apps[0].After = []policy.App{"a103"}
 	c := clusterWith(t, apps...)
 	c.bootAll()
 	c.node("n1").slowStop = 500 * time.Millisecond
+	var starts []policy.App
+	c.see = func(s Seen) {
+		if s.What == SeenStart {
+			starts = append(starts, s.App)
+		}
+	}
 	c.node("n2").call(drain("n1"))
-	if down := c.downFor(20*time.Second, func() bool { return len(c.hosts("a100")) > 0 }); down > time.Second {
+	down := c.downFor(20*time.Second, func() bool { return len(c.hosts("a100")) > 0 })
+	if down > time.Second || len(starts) != 30 || slices.Index(starts, "a100") < slices.Index(starts, "a103") {
+		t.Errorf("the dependant was down for %v, and the starts are %v", down, starts)
+	}
+}
+
+// n1 returns, and asks for all apps of n2. The last of them is a dependency of the app on n3, which then dies.
+func TestAFailoverWaitsForNoTurn(t *testing.T) {
+	apps := numberedApps(17, "n1", "n2")
+	apps[16].After = []policy.App{"a115"}
+	apps[16].Spec.Groups = groupsOf([]string{"n3", "n2"})
+	apps[16].Spec.Timeout = 0
+	c := clusterWith(t, apps...)
+	c.bootAll()
+	c.node("n1").kill()
+	c.run(20 * time.Second)
+	c.node("n2").slowStop = 900 * time.Millisecond
+	c.node("n1").boot()
+	for len(c.node("n1").runIDs()) == 0 {
+		c.run(100 * time.Millisecond)
+	}
+	c.node("n3").call(machine.Command{Verb: machine.VerbShutdown})
+	if down := c.downFor(20*time.Second, func() bool { return len(c.hosts("a116")) > 0 }); down > 1500*time.Millisecond {
 		t.Errorf("the dependant was down for %v", down)
+	}
+}
+
+func TestAJobThatAwaitsItsTurnBeginsNoRun(t *testing.T) {
+	apps := numberedApps(30, "n1", "n2")
+	apps[29].Spec.Schedule = policy.Schedule{Cron: "* * * * *"}
+	c := clusterWith(t, apps...)
+	c.bootAll()
+	n1 := c.node("n1")
+	n1.slowStop = 900 * time.Millisecond
+	c.node("n2").call(drain("n1"))
+	c.run(time.Second)
+	if job := n1.runs[n1.runOf("a129")].steered; job.Held == 0 || job.Stop != "" {
+		t.Errorf("the job was told %+v", job)
 	}
 }

@@ -441,7 +441,13 @@ var teeth = []tooth{
 // notices the bug too rarely.
 var packageTeeth = []tooth{
 	{name: "a drain stops all apps at once", pkg: "tests/machinetest", by: "TestPlannedMovesTakeTurns", edits: []edit{
-		{inMachine + "turn.go", "m.gainsNothingByWaiting(head) || m.hasFreeTurn()", "true"},
+		{inMachine + "turn.go", "case m.mayLeaveNow(head):", "case true:"},
+	}},
+	{name: "a drain stops a dependency during the start of its dependant", pkg: "tests/machinetest", by: "TestADependencyLeavesFirst", edits: []edit{
+		{inMachine + "turn.go", "!m.leavesAfterDependency(head) && ", ""},
+	}},
+	{name: "a failover waits for the turn of its dependency", pkg: "tests/machinetest", by: "TestAFailoverWaitsForNoTurn", edits: []edit{
+		{inMachine + "turn.go", " || m.holdsUpAStart(head)", ""},
 	}},
 	{name: "apps move back to a node that keeps failing", pkg: "tests/machinetest", by: "TestAppsStayAwayFromANodeThatKeepsFailing", edits: []edit{
 		{inMachine + "failback.go", "m.untilCalm(a); longer > max(wait, 0)", "m.untilCalm(a); false"},

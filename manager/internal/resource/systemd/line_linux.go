@@ -111,7 +111,7 @@ func awaitAnswer(ctx context.Context, bus *wire.Conn) error {
 const (
 	turnFile  File = ".turn"
 	turns          = 4
-	turnMax        = WorkMax / 2 // a stand-in that somebody has stopped must not hold up the others for ever
+	turnMax        = WorkMax / 4 // a stopped stand-in must not hold up the others, and a stop must keep most of its timeout
 	turnRetry      = time.Second // the same for those that have queued behind it, while other turns are free
 )
 

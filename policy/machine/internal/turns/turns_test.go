@@ -1,8 +1,8 @@
 package turns
 
 import (
-	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -16,8 +16,9 @@ func TestThirtyMoves(t *testing.T) {
 		most      int
 	}{
 		{each: 200 * time.Millisecond, all: 2 * time.Second, most: 3},
-		{each: 1900 * time.Millisecond, all: 19 * time.Second, most: 3},
-		{each: 30 * time.Second, all: 36 * time.Second, most: 30},
+		{each: 900 * time.Millisecond, all: 9 * time.Second, most: 3},
+		{each: 1800 * time.Millisecond, all: 4800 * time.Millisecond, most: 21},
+		{each: 30 * time.Second, all: 33 * time.Second, most: 30},
 	} {
 		var s State
 		var ends []clock.Instant
@@ -27,7 +28,9 @@ func TestThirtyMoves(t *testing.T) {
 			s.End(now, func(app policy.App) bool { return ends[len(app)-1] <= now })
 			for len(ends) < 30 && s.NextAt(now, 3) <= now {
 				ends = append(ends, now.Add(c.each))
-				s.Begin(policy.App(fmt.Sprintf("%*s", len(ends), "")), now) // the length of the name is the number
+				app := policy.App(strings.Repeat("a", len(ends))) // the length of the name is the number
+				s.Begin(app, now)
+				s.Stops(app, now)
 			}
 			most = max(most, len(s.moves))
 		}

@@ -19,7 +19,7 @@ func pairBank(t *testing.T) bank {
 	b := postgresBank(t)
 	server := b.apps[0]
 	b.kind, b.client = "pair", false
-	b.apps = []bankApp{commandApp("pair", "pair", "with: [postgresql], disposable: /etc/postgresql"), server}
+	b.apps = []bankApp{commandApp("pair", "pair", "with: [postgresql], disposable: /etc/postgresql, takeover: never"), server}
 	b.prepare = "chown postgres /srv/pair; [ $(hostname) = a ] || find " + server.dir + " -mindepth 1 -delete"
 	return b
 }
@@ -69,7 +69,7 @@ func TestCopiesAsBackups(t *testing.T) {
 	}
 }
 
-// ownerOfPair waits until the pair commits on a machine, and does not want to move back.
+// ownerOfPair waits until the pair commits on a machine.
 func (c *cluster) ownerOfPair(t *testing.T) (owner *machine) {
 	awaitLong(t, "commits of the pair", func() bool {
 		why, _ := c.a.tryAs("root", "regent why pair")

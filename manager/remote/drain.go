@@ -80,6 +80,9 @@ func (o *Order) outwaitCrashes(ctx context.Context, refusal error) error {
 func (drain) await(ctx context.Context, o *Order) error {
 	after := o.c.statusAfter(ctx, o.Before)
 	unfollowed := o.c.awaitClientsOfDrain(ctx, o.Before, after, o.Node)
+	if after != nil && o.Before.NodeState(o.Node) == status.NodeUp && after.NodeState(o.Node) == status.NodeDown {
+		o.c.warn(fmt.Sprintf("%s has gone down during the drain, so some of its apps may lack their latest writes. See: regent events", o.Node))
+	}
 	o.say("%s", drainedText(o.Before, after, o.Node))
 	return unfollowed
 }

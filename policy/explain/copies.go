@@ -46,7 +46,7 @@ func copyLines(a *status.App) (lines []string) {
 	switch {
 	case a.CopyRound.Last:
 		lines = append(lines, "it has stopped, and waits for the last copy of its data")
-	case a.CopyRound.ID != 0:
+	case a.CopyRound.ID != 0 && a.State != status.AppStopping:
 		lines = append(lines, "a move waits for a copy of its data, and the app runs on until then")
 	}
 	var ages []string

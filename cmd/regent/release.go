@@ -84,7 +84,8 @@ func releaseUnit(ctx context.Context, n unitNote, keepBlocked bool) (string, err
 	if why != "" {
 		return blockedText(n, why, free), local.MarkReleased(n.unit)
 	}
-	return freedText(n), local.ReleaseUnit(ctx, n.unit)
+	text := freedText(n, local.WasJob(n.unit)) // first, because the release removes what tells that
+	return text, local.ReleaseUnit(ctx, n.unit)
 }
 
 // disableUnit returns why the unit must stay blocked, or "" if only a person can start it now.
@@ -114,11 +115,14 @@ func blockedText(n unitNote, why, free string) string {
 	return fmt.Sprintf("%s stays blocked, %s.\n  %s\n  %s %s: %s", n.unit, why, n, chooseText(n), how, free)
 }
 
-func freedText(n unitNote) string {
+func freedText(n unitNote, wasJob bool) string {
 	word := strings.ReplaceAll(n.unit, `\`, `\\`) // for a shell
 	switch here := n.Release() == leaving.Free; {
 	case here && n.isProject():
 		return fmt.Sprintf("%s belongs to Docker again.\n  %s\n  To start it, run in its directory: docker compose up --detach", n.unit, n)
+	case wasJob:
+		const next = "It was a job. To run it at its times without regent, enable a timer for it on one machine only. To run it once, run: systemctl start"
+		return fmt.Sprintf("%s belongs to systemd again.\n  %s\n  %s %s", n.unit, n, next, word)
 	case here:
 		return fmt.Sprintf("%s belongs to systemd again.\n  %s\n  To start it, run: systemctl start %s", n.unit, n, word)
 	case n.isProject():

@@ -34,6 +34,9 @@ func UnitMountWarning(name string) trouble.Trouble {
 // KeptUnits returns the units and Compose projects of this machine that regent has taken from systemd.
 func KeptUnits() []string { return append(unit.Kept(), compose.Kept()...) }
 
+// WasJob reports whether regent has kept such a unit as a job.
+func WasJob(name string) bool { return unit.WasJob(name) }
+
 // ReleaseUnit removes the gate of such a unit or project, whatever may start it then. See DisableUnit.
 func ReleaseUnit(ctx context.Context, name string) error {
 	release := unit.Release

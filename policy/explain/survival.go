@@ -14,7 +14,7 @@ func survivalText(a *status.App) string {
 		return "it survives no outage of the network that outlasts its lease"
 	case a.Singleton && a.State == status.AppRunning:
 		return "it survives no outage of the network that outlasts its lease, because regent run can't freeze it"
-	case s == status.Survival{}:
+	case s == status.Survival{}, a.State == status.AppStopped, a.IsOut(): // an outage can't harm an app that does not run
 		return ""
 	case s.Killed == "":
 		return freezeText(a)
@@ -29,7 +29,6 @@ func freezeText(a *status.App) string {
 	if a.What != nil && a.What.Kind == standby.Unit {
 		text += ", and feeds its watchdog if it has WatchdogSec"
 	}
-	text += fmt.Sprintf(". After an outage, that node gets a head start of up to %g s before another takes over", float64(s.HeadStartMS)/1000)
 	if s.Yields {
 		return text + ". If the node loses only the cluster, it kills an instance that holds connections, ports or locks"
 	}

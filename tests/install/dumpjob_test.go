@@ -58,7 +58,9 @@ func (d *database) survivesItsJob(t *testing.T) {
 	d.a.run(t, "sudo regent apply --yes")
 	m.run(t, unlock)
 	for _, machine := range d.all {
-		machine.run(t, "sudo regent release pg_dump@"+d.version+"-main.service")
+		if said := machine.run(t, "sudo regent release pg_dump@"+d.version+"-main.service"); strings.Contains(said, "enable --now") {
+			t.Errorf("the advice for the unit of a job is:\n%s", said)
+		}
 	}
 	d.settle(t)
 	keepsProcess("the job was removed")

@@ -68,6 +68,19 @@ func TestDebKeepsTheConfigurationUntilItIsPurged(t *testing.T) {
 	equal(t, "the mode of the sample", m.asRoot(t, "stat -c %a "+configFile), "600")
 }
 
+func TestRemovalFromAnotherSystemAndReinstallation(t *testing.T) {
+	t.Parallel()
+	m := alone(t, "")
+	m.asRoot(t, "systemctl enable --now regent")
+	before := m.run(t, property("MainPID"))
+	const inOther = "dpkg --root /other --force-script-chrootless --force-depends "
+	m.asRoot(t, "mkdir -p /other/var/lib/dpkg; "+inOther+"-i regent_*.deb; "+inOther+"-r regent")
+	equal(t, "the node", m.run(t, property("MainPID")), before)
+	m.asRoot(t, "systemctl is-enabled regent")
+
+	contains(t, m.asRoot(t, "dpkg -r regent;"+installDeb+"regent_*.deb"), "run: systemctl enable --now regent")
+}
+
 func TestNeedrestartLeavesTheNodeAlone(t *testing.T) {
 	t.Parallel()
 	m := alone(t, "")

@@ -253,6 +253,9 @@ func TestAStoppedMemberLooksStopped(t *testing.T) {
 	if want := `^Running: proxy\[n1@h\]\(next: n2@h within \d+ s\)Stopped: db\[\]\(\) git\[\]\(\) wiki\[\]\(\)$`; !regexp.MustCompile(want).MatchString(got.String()) {
 		t.Errorf("the rows are %s", got.String())
 	}
+	if survives := explain.WhyOf(d, d.FindApp("db")).Survives; survives != "" {
+		t.Errorf("why says of the stopped db: %s", survives)
+	}
 	if running, lost := d.FindNode("n1@h").Running, explain.IfLost(d, "n1@h"); len(running) != 1 || lost != "1 app would move" {
 		t.Errorf("n1 runs %v, and without it %s", running, lost)
 	}

@@ -37,6 +37,8 @@ func KeepBlocked(string) (string, bool, error) { return "", false, systemd.Check
 
 func Disable(context.Context, string) ([]string, error) { return nil, systemd.CheckMachine() }
 
+func WasJob(string) bool { return false }
+
 func HaltBound(string) {}
 
 func UnsealIfAtRest(string) {}

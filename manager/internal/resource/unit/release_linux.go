@@ -25,11 +25,17 @@ func KeepBlocked(name string) (free string, changed bool, _ error) {
 		return "", false, err
 	}
 	g := gate{
-		isJob:        strings.Contains(string(old), fmt.Sprintf(onceFormat, systemd.Condition.Of(name))),
+		isJob:        WasJob(name),
 		hasCondition: strings.Contains(string(old), systemd.Condition.Of(name)),
 	}
 	changed, err = g.write(name)
 	return freeCommand(name), changed, err
+}
+
+// WasJob reports whether the gate of a unit is that of a job.
+func WasJob(name string) bool {
+	text, _ := os.ReadFile(dropInOf(name)) // without a gate, it was none
+	return strings.Contains(string(text), fmt.Sprintf(onceFormat, systemd.Condition.Of(name)))
 }
 
 // UnsealIfAtRest leaves it to the gate to block a unit whose instance has ended. A sealed slice would block it without a word.

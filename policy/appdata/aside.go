@@ -19,6 +19,7 @@ type Aside struct {
 	Files int64 `json:"files"`
 
 	RoomIsShort bool `json:"room_is_short,omitempty"` // see [RoomIsShort]
+	IsFresh     bool `json:"is_fresh,omitempty"`      // it has only what a fresh package has made, so the status does not tell of it
 }
 
 // RoomIsShort judges a file system with set-aside files, in bytes or in inodes. Copies fail when only the reserve is free, so the

@@ -51,6 +51,9 @@ type CopyReport struct {
 func (r CopyReport) WithAsides(all []Aside) CopyReport {
 	var paths []string
 	for _, a := range all {
+		if a.IsFresh && !a.RoomIsShort {
+			continue
+		}
 		paths = append(paths, a.Path)
 		r.AsideBytes += a.Bytes
 		r.AsideCrowds = r.AsideCrowds || a.RoomIsShort

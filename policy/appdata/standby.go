@@ -25,6 +25,7 @@ type Steering struct {
 	Worse     []Copy      // of the nodes that come after this one, by their settings or else in the list
 
 	FailsAlone bool // this node fails a check "eligible" that the owner passes
+	WasFresh   bool // see Comparison.IsFresh
 
 	Stranded policy.Stranded // as in the app's record
 	Escaped  policy.Escaped  // the same, if it holds the app on this node
@@ -35,7 +36,7 @@ type Steering struct {
 // Equal is called for each app in each step, so it must not allocate.
 func (s Steering) Equal(o Steering) bool {
 	return s.Looks == o.Looks && s.Owns == o.Owns && s.Highest == o.Highest && s.Round == o.Round && s.FailsAlone == o.FailsAlone &&
-		slices.Equal(s.Nodes, o.Nodes) && slices.Equal(s.Failed, o.Failed) &&
+		s.WasFresh == o.WasFresh && slices.Equal(s.Nodes, o.Nodes) && slices.Equal(s.Failed, o.Failed) &&
 		slices.Equal(s.Reachable, o.Reachable) && slices.Equal(s.Worse, o.Worse) && s.Stranded.Equal(o.Stranded) &&
 		slices.Equal(s.Unfiled, o.Unfiled) && s.RanLast == o.RanLast && s.Escaped.Equal(o.Escaped)
 }

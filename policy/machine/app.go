@@ -60,6 +60,7 @@ type app struct {
 	givenUp      appdata.Parting // see noteGivenUp
 	move         appdata.Move    // only in the head of a group
 	turn         turn
+	compared     appdata.Comparison
 	steering     appdata.Steering // as last sent
 	toldSettings standby.Steering // as last sent
 	about        About            // without What
@@ -174,6 +175,7 @@ func (m *Machine) decideApp(a *app) {
 	m.followHead(a)
 	m.reconsider(a)
 	m.noteSlowStart(a)
+	m.compareFirstData(a)
 	m.decideTurn(a)
 	m.keepingOf(a).decide(m)
 	m.decideRecheck(a)

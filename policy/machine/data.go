@@ -35,6 +35,16 @@ func (in DataChecked) apply(m *Machine) {
 	m.markChanged()
 }
 
+// compareFirstData remembers what the nodes have before the app's first start.
+func (m *Machine) compareFirstData(a *app) {
+	if !a.data.First.Known {
+		return
+	}
+	for _, n := range a.Spec.Nodes() {
+		a.compared = a.compared.With(appdata.Offered{Node: n, Content: m.dataOn(a, n).First})
+	}
+}
+
 // dataReport returns what this node's heartbeats say.
 func (a *app) dataReport() appdata.Report {
 	switch {

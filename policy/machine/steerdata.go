@@ -69,6 +69,7 @@ func (d *dataSteerer) steeringOf(m *Machine, a *app) (s appdata.Steering) {
 	rank := slices.Index(s.Nodes, m.cfg.Self)
 	s.Looks = rank >= 0 && d.hadLease
 	s.FailsAlone = m.keepingOf(a).failsAlone()
+	s.WasFresh = a.compared.IsFresh(m.cfg.Self, a.data.Holder)
 	differs := m.differsOn(a, m.cfg.Self)
 	for i, n := range s.Nodes {
 		isWorse := i > rank

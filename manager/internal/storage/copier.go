@@ -38,6 +38,7 @@ type Copier struct {
 
 	first firstLook
 
+	freshUntil  atomic.Pointer[time.Time] // when the app has first started, if this node had only a fresh package then
 	commitBegan atomic.Pointer[time.Time] // nil: none is under way
 	lastLook    atomic.Pointer[appdata.Report]
 

@@ -364,7 +364,11 @@ func (a *attempt) choose(ctx context.Context, o offer) (wanted choice, targets [
 			return wanted, nil, err
 		}
 		wanted.Dirs = append(wanted.Dirs, i)
-		targets = append(targets, dircopy.Target{Path: place.Path, Unique: r.Unique, OwnStamp: r.OwnStamp, Until: r.Until})
+		target := dircopy.Target{Path: place.Path, Unique: r.Unique, OwnStamp: r.OwnStamp, Until: r.Until}
+		if until := a.freshUntil.Load(); until != nil && own.Found[r.Dir].Stamp == (appdata.Stamp{}) {
+			target.FreshUntil = *until
+		}
+		targets = append(targets, target)
 	}
 	return wanted, targets, nil
 }

@@ -49,6 +49,11 @@ func (c *Copies) RecordsChanged() {
 func (c *Copies) Steer(app policy.App, s appdata.Steering) {
 	copier := c.Of(app)
 	before := copier.steering.Swap(&s)
+	if !s.WasFresh {
+		copier.freshUntil.Store(nil)
+	} else if !before.WasFresh {
+		copier.freshUntil.Store(new(time.Now()))
+	}
 	switch had, has := before.Round.ID != 0, s.Round.ID != 0; {
 	case has && !had:
 		c.rounds.Add(1)

@@ -12,14 +12,15 @@ type applier struct {
 	*site
 	keeper  *Keeper
 	time    time.Time
+	isFresh bool // see change
 	entries *listReader
 	aside   *tree // nil until a file is set aside
 	changed unsynced
 }
 
 // apply carries out the plan of a site, and returns when the result is safely on the disk.
-func apply(k *Keeper, s *site, at time.Time) error {
-	a := applier{site: s, keeper: k, time: at, entries: read(s.plan.each)}
+func apply(k *Keeper, s *site, at time.Time, isFresh bool) error {
+	a := applier{site: s, keeper: k, time: at, isFresh: isFresh, entries: read(s.plan.each)}
 	defer a.entries.stop()
 	if err := a.reopenAside(); err != nil {
 		return err

@@ -83,6 +83,11 @@ func (a *applier) openAside() error {
 	if err != nil {
 		return err
 	}
+	if a.isFresh { // first, or the status would tell of it for a moment
+		if err := addPath(a.keeper.file(freshFile), path); err != nil {
+			return err
+		}
+	}
 	if err := addPath(a.keeper.file(asideFile), path); err != nil {
 		return err
 	}

@@ -97,8 +97,10 @@ func (a *Asides) all() (all []resting, isFilling bool) {
 		// A commit writes its journal before the index, so this order misses none.
 		var j journal
 		_, _ = disk.ReadJSON(filepath.Join(a.stateDirs, keeper.Name(), journalFile), &j) // no commit goes on with a damaged one
+		fresh := readPaths(filepath.Join(a.stateDirs, keeper.Name(), freshFile))
 		for _, path := range paths {
 			r, ok := nearData(path)
+			r.IsFresh = slices.Contains(fresh, path)
 			r.App, r.index = policy.App(app), index
 			if ok && r.Time.Equal(j.Time.Truncate(time.Millisecond)) {
 				isFilling = true

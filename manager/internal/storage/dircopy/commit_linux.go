@@ -28,6 +28,7 @@ type change struct {
 	Inside  bool   `json:"inside"` // the work directory is in the target
 	Stamped bool   `json:"stamped"`
 	TopTime int64  `json:"top_time"`
+	Fresh   bool   `json:"fresh,omitempty"` // see appdata.Aside.IsFresh
 }
 
 func (j journal) nextStamp() string { return j.StampName + ".next" }
@@ -202,7 +203,7 @@ func (k *Keeper) replaceFiles(s *site, j journal, c change) error {
 	if err := s.target.root.sync(); err != nil {
 		return err
 	}
-	if err := apply(k, s, j.Time); err != nil {
+	if err := apply(k, s, j.Time, c.Fresh); err != nil {
 		return err
 	}
 	if err := k.interrupt(); err != nil {

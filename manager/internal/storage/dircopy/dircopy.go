@@ -9,6 +9,7 @@ package dircopy
 import (
 	"errors"
 	"io/fs"
+	"time"
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/appdata"
@@ -90,6 +91,8 @@ type Target struct {
 	Unique   bool        // any of its files may exist nowhere else
 	OwnStamp bool        // this node has written its stamp, as the owner
 	Until    policy.Time // not 0: the stamp covers no file that is newer than this
+
+	FreshUntil time.Time // not zero: the files that have not changed since are those of a fresh package
 
 	NumericIDs bool           // users and groups keep their numbers, not their names
 	Except     appdata.Except // that of the source

@@ -119,7 +119,8 @@ func (k *Keeper) fetchAll(t *talk, r Request, m *meter, result *Fetched) error {
 			site: s, talk: t, meter: m, files: scanner{advance: t.advance},
 			question: question{Source: i, Sources: len(r.Targets), Last: r.Last, Patches: true}, key: ownKey,
 			unique: target.Unique, ownStamp: target.OwnStamp, until: target.Until, numericIDs: target.NumericIDs,
-			change: change{Path: target.Path}, except: target.Except, shelters: map[string]bool{}, isMirror: target.Mirror,
+			freshUntil: target.FreshUntil,
+			change:     change{Path: target.Path, Fresh: !target.FreshUntil.IsZero()}, except: target.Except, shelters: map[string]bool{}, isMirror: target.Mirror,
 			isInstant: r.Wish != nil && result.Blur == "", onlyInstant: r.OnlyInstant,
 		}
 		err = f.run(appdata.FilePrefix + string(k.app))
@@ -180,6 +181,7 @@ type fetch struct {
 	unique, ownStamp bool
 	until            policy.Time
 	numericIDs       bool
+	freshUntil       time.Time
 	isMirror         bool
 	foreign          string // see Mirror
 	except           appdata.Except

@@ -21,6 +21,7 @@ const (
 	targetsFile  = "targets.json"  // the paths that may have a work directory
 	journalFile  = "commit.json"   // exists while a commit is under way
 	asideFile    = "aside.json"    // the directories with files that were set aside
+	freshFile    = "fresh.json"    // those of them that have only the files of a fresh package
 	databaseFile = "database.json" // see NoteDatabase
 )
 

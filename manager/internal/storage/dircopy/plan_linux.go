@@ -257,6 +257,7 @@ func (f *fetch) seal() error {
 			e.origin = copied
 		} else if f.families[f.families.of(e.path)] || f.wouldBeLost(*e) {
 			e.origin = foreign
+			f.change.Fresh = f.change.Fresh && e.ours.ctime <= f.freshUntil.UnixNano()
 		} else {
 			e.origin = copied
 		}

@@ -119,7 +119,6 @@ func (t *target) restoreApp(app policy.App, dir string, dryRun, force bool) erro
 		if err := confirm(t.command, "Restore the backup?"); err != nil {
 			return err
 		}
-		c.addToHistory(ctx, r.Node, "restore the data of "+string(app))
 		return c.restoreData(ctx, r, plan)
 	})
 }
@@ -150,10 +149,12 @@ func (c *client) restoreData(ctx context.Context, r *local.Restore, plan explain
 		if errors.Is(failed, local.ErrMayBeRestored) && !r.Holds { // the start would give the present data up for that node's copy
 			return failure("restore", "%w", failed).WithHint("run the command again, and only then: regent start " + string(plan.App))
 		}
-		failed = restoreError(failed)
 	}
+	failed = restoreError(failed)
 	var printErr error
 	if failed == nil {
+		done := fmt.Sprintf("restore the data of %s as at %s", plan.App, r.Backup.Time.UTC().Format(time.RFC3339))
+		c.addToHistory(context.WithoutCancel(ctx), r.Node, done) // only now, so that the history has no restore that has failed
 		printErr = printf(c.command, "restored the data on %s. To see the files that it has replaced, run: regent aside\n", r.Node)
 	}
 	if ctx.Err() != nil { // the command must not seem to ignore Ctrl-C
@@ -163,7 +164,7 @@ func (c *client) restoreData(ctx context.Context, r *local.Restore, plan explain
 	}
 	startErr := c.startAfterRestore(ctx, plan)
 	if failed != nil && startErr != nil {
-		warnf(c.command, "%s may still be stopped: %v. Run: regent start %[1]s", plan.App, startErr)
+		warnf(c.command, "%s does not run again yet. If it stays stopped, run: regent start %[1]s", plan.App)
 	}
 	return cmp.Or(failed, startErr, printErr)
 }
@@ -175,7 +176,7 @@ func restoreError(err error) error {
 	case errors.Is(err, local.ErrMayBeRestored):
 		return failure("restore", "%w", err).WithHint("to be sure, run the command again")
 	}
-	return failure("restore", "the data is as it was: %w", err)
+	return failure("restore", "nothing was restored, and the data is as it was: %v", err) // without the hint of a stop, which may go on
 }
 
 func (c *client) startAfterRestore(ctx context.Context, plan explain.Restore) error {

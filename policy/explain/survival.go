@@ -27,10 +27,10 @@ func freezeText(a *status.App) string {
 	s := a.Survival
 	text := fmt.Sprintf("it survives an outage of the network of up to %g s, because its node freezes it", s.Pause().Seconds())
 	if a.What != nil && a.What.Kind == standby.Unit {
-		text += ", and feeds its watchdog if it has WatchdogSec"
+		text += ". Meanwhile the node feeds its watchdog, if the unit has WatchdogSec"
 	}
 	if s.Yields {
-		return text + ". If the node loses only the cluster, it kills an instance that holds connections, ports or locks"
+		return text + ". If other machines answer but most voters don't, the node kills an app that has a socket or a lock"
 	}
 	return text + ". Because of the key freeze, a frozen instance keeps its connections, ports and locks even beside a successor"
 }

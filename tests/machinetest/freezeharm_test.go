@@ -39,7 +39,7 @@ func wantSurvival(t *testing.T, c *cluster, want string) {
 func TestNodeThatIsCutOffKillsItsFrozenGroup(t *testing.T) {
 	for _, voters := range []int{0, 3} {
 		c := runningOnN1(t, voters, frozenGroup)
-		wantSurvival(t, c, "because its node freezes it. If the node loses only the cluster, it kills")
+		wantSurvival(t, c, "because its node freezes it. If other machines answer but most voters don't, the node kills")
 		c.cutAll(5 * time.Second)
 		c.reportCut()
 		c.wantTracedTimes(2, "kill run: the node is cut off")

@@ -40,6 +40,14 @@ func TestTypedCommands(t *testing.T) {
 		d.Until("the cluster is at rest", d.at, rig.AtRest)
 		d.looksLike(args, readme.shown(example, strings.Join(args, " ")))
 	}
+	d.nodes["node1@lxw"].Kill()
+	d.Until("the failover", d.at, func(s status.Document) bool {
+		a := s.FindApp("myapp")
+		return a != nil && a.State == status.AppRunning && a.Node != "node1@lxw"
+	})
+	d.boot(readme.commands(example)[0])
+	d.Until("the takeover", d.at, runsWhere("node1@lxw", "takeover"))
+	d.Until("the cluster is at rest", d.at, rig.AtRest)
 	for _, heading := range []string{"The nats CLI", "What happens in the cluster?", "How do I see the servers?"} {
 		d.typed(readPage(t, "../../docs/nats.md"), heading)
 	}

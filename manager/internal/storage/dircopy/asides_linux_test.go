@@ -39,6 +39,18 @@ func (p *pair) setOneFileAside() {
 	p.request.Targets[0].Unique = false
 }
 
+func TestFilesAreFreshOnlyIfTheyHaveNotChangedSince(t *testing.T) {
+	t.Parallel()
+	for since, want := range map[time.Duration]bool{time.Hour: true, -time.Hour: false} {
+		p := newPair(t)
+		p.request.Targets[0].FreshUntil = time.Now().Add(since)
+		p.setOneFileAside()
+		if got := p.hidden(); got.IsFresh != want {
+			t.Errorf("with a limit in %v, got %+v", since, got)
+		}
+	}
+}
+
 func TestSetAsideFilesArePrivateAndLeaveTheData(t *testing.T) {
 	t.Parallel()
 	p := newPair(t)

@@ -188,7 +188,7 @@ func previewTakeover(d *status.Document, p *Preview, a *status.App, to node.Name
 			p.add("%s starts on %s when the old instance is gone. The app is down in between", app, to)
 		}
 		p.addStayStopped(d, a)
-		p.add("%s stays on %s until you move it, that node goes down, or a node that comes earlier in the list restarts", a.Name, to)
+		p.add("%s stays on %s until you move it, that node goes down, or the best node of its list restarts", a.Name, to)
 	}
 }
 

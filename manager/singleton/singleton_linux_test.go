@@ -72,7 +72,9 @@ type child struct {
 // startChild returns when the child's function runs.
 func startChild(t *testing.T, s *server.Server, mode string, cloneFlags uintptr) *child {
 	cmd := exec.CommandContext(limited(t), os.Args[0], mode)
-	cmd.Env, cmd.Stderr = append(os.Environ(), "SINGLETON_TEST_URL="+s.ClientURL()), t.Output()
+	cmd.Env = append(os.Environ(), "SINGLETON_TEST_URL="+s.ClientURL())
+	var said strings.Builder
+	cmd.Stderr = &said
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: cloneFlags}
 	out, _ := cmd.StdoutPipe()
 	if err := cmd.Start(); err != nil && cloneFlags != 0 {
@@ -80,7 +82,12 @@ func startChild(t *testing.T, s *server.Server, mode string, cloneFlags uintptr)
 	} else if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = cmd.Wait() })
+	t.Cleanup(func() {
+		_ = cmd.Wait()
+		// This signal is how the kernel's timer ends a process 1. Go then prints its goroutines, which would pass for a panic.
+		beforeTheEnd, _, _ := strings.Cut(said.String(), "SIGSTKFLT")
+		t.Log(beforeTheEnd)
+	})
 	c := &child{cmd, t, bufio.NewReader(out)}
 	c.prints("epoch 1")
 	return c

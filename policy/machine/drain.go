@@ -235,6 +235,7 @@ func (m *facts) drainResult(n node.Name, c *call) (done bool, refusal *Refusal) 
 	for _, a := range m.apps {
 		if !m.isDrainedFor(a, n) && m.staysWithData(m.placer(a), n) {
 			staying = append(staying, a)
+			empty = empty && !m.isJustReleased(m.placer(a))
 			continue
 		}
 		stays := m.hasSettled(n) && !m.isDrainedFor(a, n) && !m.isDownAnyway(a, n)
@@ -262,6 +263,12 @@ func (m *facts) drainResult(n node.Name, c *call) (done bool, refusal *Refusal) 
 		}
 	}
 	return true, cmp.Or(refusal, m.refuseToLeaveData(n, staying))
+}
+
+// isJustReleased reports whether the heartbeat that tells of the last copy may still be on its way. The store is often quicker.
+// If that copy has failed, the holder claims the app again at once.
+func (m *facts) isJustReleased(a *app) bool {
+	return a.rec != nil && a.rec.Owner.Empty() && !m.passed(a.since.Add(m.cfg.Lease.TTL))
 }
 
 func (m *facts) refuseToLeaveData(n node.Name, staying []*app) *Refusal {

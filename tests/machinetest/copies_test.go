@@ -425,3 +425,23 @@ func TestACrashDuringAMoveCountsAsItsStop(t *testing.T) {
 		k.want("n2", 1, 0)
 	}, func(k *keptCluster) { k.apps[0].Restart = policy.Restart{Max: 3, Within: time.Minute} })
 }
+
+// The release comes through the store, and the news of the last copy in a heartbeat. A third node may get them in either order.
+func TestADrainOutwaitsTheNewsOfItsLastCopy(t *testing.T) {
+	k := keptOnN1(t)
+	k.order("n3", drain("n3"), "ok")
+	var stoppedAt machine.Instant
+	see := k.see
+	k.see = func(s Seen) {
+		see(s)
+		if s.What == SeenStop {
+			stoppedAt = k.now
+		}
+	}
+	k.drops = func(from, to *testNode, _ machine.Input) bool {
+		isLate := stoppedAt != 0 && k.now.Sub(stoppedAt) < 600*time.Millisecond
+		return isLate && from == k.node("n2") && to == k.node("n3")
+	}
+	k.order("n3", drain("n1"), "ok")
+	k.want("n2", 1, 0)
+}

@@ -11,7 +11,7 @@ import (
 )
 
 // release is the version of this source. "make VERSION=1.2.3" builds with another one.
-var release = "0.7.0"
+var release = "0.8.0"
 
 type version struct {
 	Schema  int    `json:"schema"`

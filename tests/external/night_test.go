@@ -175,7 +175,7 @@ func (o *onCall) upgrade(newer string) {
 		o.types("regent undrain " + name + "@lxw")
 		o.sees("regent apps", "myapp  running  node2@lxw")
 	}
-	o.sees("regent status", "!0.7.0")
+	o.sees("regent status", "!0.8.0")
 }
 
 func (o *onCall) morning() {

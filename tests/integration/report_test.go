@@ -110,7 +110,7 @@ func TestReportHasNoSecrets(t *testing.T) {
 
 	files := m.report()
 	reportHas(t, files, map[string]string{
-		"output": "wrote r.tar.gz", "README.txt": "Left out", "version.json": "0.7.0", "host.json": "linux", "status.txt": "myapp",
+		"output": "wrote r.tar.gz", "README.txt": "Left out", "version.json": "0.8.0", "host.json": "linux", "status.txt": "myapp",
 		"status/node3@lxw.json": `"node": "node3@lxw"`, "machines/node2@lxw.json": "free_bytes", "why/crasher.txt": "with status 3",
 		"doctor.txt": "quorum", "events.txt": "app_started", "events.jsonl": `"claimed"`, "verify.txt": "no violation",
 		"specification.yaml": "crasher", "config/node1@lxw.yaml": `PASSWORD: "(removed)"`,

@@ -141,7 +141,7 @@ func restorePreview(r *local.Restore, plan explain.Restore) string {
 
 // restoreData starts the group again after a failure too, and after Ctrl-C. It then has its old data.
 func (c *client) restoreData(ctx context.Context, r *local.Restore, plan explain.Restore) error {
-	failed := c.orderQuietly(ctx, explain.Action{Verb: service.VerbStop, App: plan.App, Group: true, Reason: "regent restore"}, plan.Stops)
+	failed := c.orderQuietly(ctx, plan.Stop(), plan.Stops)
 	if failed == nil {
 		done := waitsFor(ctx, remote.Wait{Text: "the restore", Expected: true})
 		failed = r.Do(ctx)
@@ -153,8 +153,8 @@ func (c *client) restoreData(ctx context.Context, r *local.Restore, plan explain
 	failed = restoreError(failed)
 	var printErr error
 	if failed == nil {
-		done := fmt.Sprintf("restore the data of %s as at %s", plan.App, r.Backup.Time.UTC().Format(time.RFC3339))
-		c.addToHistory(context.WithoutCancel(ctx), r.Node, done) // only now, so that the history has no restore that has failed
+		entry := fmt.Sprintf("restore the data of %s as at %s", plan.App, r.Backup.Time.UTC().Format(time.RFC3339))
+		c.addToHistory(context.WithoutCancel(ctx), r.Node, entry) // only now, so that the history has no restore that has failed
 		printErr = printf(c.command, "restored the data on %s. To see the files that it has replaced, run: regent aside\n", r.Node)
 	}
 	if ctx.Err() != nil { // the command must not seem to ignore Ctrl-C

@@ -31,6 +31,12 @@ func TestCheck(t *testing.T) {
 			a.State, a.Cause, a.Node, a.LastExit = status.AppStopped, status.CauseEnded, "", &e
 		}
 	}
+	stoppedFor := func(r Restore) func(*status.Document, *status.App) {
+		return func(_ *status.Document, a *status.App) {
+			a.State, a.Cause, a.Node = status.AppStopped, status.CauseStopped, ""
+			a.Order = &policy.Order{Verb: policy.OrderStop, Reason: r.Stop().Reason}
+		}
+	}
 	for _, c := range []struct {
 		name   string
 		change func(*status.Document, *status.App)
@@ -44,6 +50,8 @@ func TestCheck(t *testing.T) {
 		{"stopped by an operator", func(_ *status.Document, a *status.App) {
 			a.State, a.Cause, a.Node = status.AppStopped, status.CauseStopped, ""
 		}, AllWell, ""},
+		{"stopped for a restore", stoppedFor(Restore{App: "web", Start: "web"}), AppDown, "web is stopped for a restore"},
+		{"stopped before a restore", stoppedFor(Restore{App: "web"}), AllWell, ""},
 		{"a job has finished", ended(status.Exit{Cause: status.ExitCause{Kind: status.ExitStatus}}), AllWell, ""},
 		{"a standby is not permitted", func(_ *status.Document, a *status.App) { a.Candidates[1].Standing = status.StandingDenied }, AllWell, ""},
 		{"a voter is down", func(d *status.Document, _ *status.App) { d.Quorum.Up, d.Nodes = d.Quorum.Up[:2], d.Nodes[:2] }, Degraded, "2 of 3 voters are up. Start n3@h. If one more"},

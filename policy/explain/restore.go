@@ -20,6 +20,22 @@ type Restore struct {
 	Resets bool       // the node has given a member up, and would not start it
 }
 
+// restoreReason marks a stop that the same command will undo. If that command is killed, nobody does.
+const restoreReason = "regent restore is under way"
+
+// Stop returns the order that stops the group.
+func (r Restore) Stop() Action {
+	stop := Action{Verb: "stop", App: r.App, Group: true, Reason: restoreReason}
+	if r.Start == "" {
+		stop.Reason = "regent restore"
+	}
+	return stop
+}
+
+func isStoppedForRestore(a *status.App) bool {
+	return a.Order.Is(policy.OrderStop) && a.Order.Reason == restoreReason
+}
+
 // RestoreOf previews a restore that node n takes. The next start is there.
 func RestoreOf(d *status.Document, a *status.App, n node.Name) Restore {
 	r := Restore{App: a.Name}

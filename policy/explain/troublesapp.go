@@ -39,6 +39,10 @@ func (f *finder) outage(a *status.App) {
 		t.Advice = fmt.Sprintf("Check the firewall there. If the port is closed on purpose, run: regent reset %s --forget-ports", a.Name)
 	case sitsOutRehearsal(f.Document, a):
 		return
+	case isStoppedForRestore(a):
+		t.Kind = trouble.Interrupted
+		t.Text = fmt.Sprintf("%s is stopped for a restore of its data", a.Name)
+		t.Advice = fmt.Sprintf("If regent restore no longer runs, run it again, and then run: regent start %s", a.Name)
 	case f.Lacks(a):
 		t.Kind = trouble.AppDown
 		if a.IsChanging() {

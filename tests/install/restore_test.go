@@ -175,9 +175,13 @@ func TestBackupIsWholeOrFails(t *testing.T) {
 
 	t.Log("the node dies during the commit of a restore")
 	a.asRoot(t, fillTwoDirs("later"))
-	a.asRoot(t, `regent restore --yes --app one /root/saved --timeout 60s >/dev/null 2>&1 & command=$!
+	end := a.asRoot(t, `regent restore --yes --app one /root/saved --timeout 60s >/dev/null 2>&1 & command=$!
 		until [ -e /var/lib/regent/copies/one/commit.json ] || ! kill -0 $command; do :; done
-		systemctl kill -s KILL --kill-who=main regent; kill -9 $command || true`)
+		systemctl kill -s KILL --kill-who=main regent; kill -9 $command || true
+		wait $command || echo "ended with $?"`)
+	if strings.Contains(end, "ended with 137") { // on a busy machine, the loop can miss the commit
+		b.awaits(t, "sudo regent status --check 2>&1 || true", "stopped for a restore")
+	}
 	a.awaits(t, "sudo regent start one", "one runs on regent@a")
 	if texts := a.asRoot(t, textsOfTwoDirs); texts != "4000 saved" {
 		promise.Broken(t, "the group has started on these files: %s", texts)

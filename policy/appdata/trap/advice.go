@@ -94,6 +94,17 @@ func (q Question) Note() string {
 	return strings.Join(q.placeLines(), ", ") + " would stay behind in a move. " + q.Cure() + ". " + mayLack
 }
 
+// UnreadNote is for a search that has not seen all of some trees. The tree / stands for the search of the whole machine.
+func UnreadNote(trees []string) string {
+	dirs := slices.DeleteFunc(slices.Clone(trees), func(tree string) bool { return tree == "/" })
+	if len(dirs) == 0 {
+		return "the search for its files has ended early, because the machine has too many files to read in a few seconds. " +
+			"The node goes on searching, and the check fails if it finds files that the key data does not name"
+	}
+	const text = "the search for its files has ended early in %s, which is too large or can't be read. If the app needs files there, name that directory in data"
+	return fmt.Sprintf(text, status.JoinFirst(dirs, namesMax, ", "))
+}
+
 const mayLack = "This list can be incomplete, so add what else the app needs"
 
 func (q Question) placeLines() (lines []string) {

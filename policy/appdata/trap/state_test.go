@@ -219,3 +219,12 @@ func TestApplyRefusesAQuestionOnlyForAChangedApp(t *testing.T) {
 		}
 	}
 }
+
+func TestASearchSaysWhereItHasEndedEarly(t *testing.T) {
+	if note := UnreadNote([]string{"/", "/srv/a", "/srv/b"}); !strings.Contains(note, "ended early in /srv/a, /srv/b,") {
+		t.Errorf("with trees: %s", note)
+	}
+	if note := UnreadNote([]string{"/"}); !strings.Contains(note, "goes on searching") {
+		t.Errorf("without a tree: %s", note)
+	}
+}

@@ -106,8 +106,8 @@ type stateSearch struct {
 	covered   []string // what the keys of the group name, and each path also without links
 	ofAllApps []string // the data and the disks of all apps, and the node's own directory
 
-	sight     trap.Sight
-	isPartial bool // a limit has ended a search, or a directory can't be read
+	sight  trap.Sight
+	unread []string // the trees in which a limit has ended the search, or a directory can't be read
 }
 
 // MountTableOnce returns a value for Definition.MountTable.
@@ -213,7 +213,9 @@ func (s *stateSearch) find(ctx context.Context, known []string) []trap.Place {
 		share, cancel := shareOf(ctx, len(trees)-i)
 		isWhole := s.read(share, t, trees[:i], s.Depth > Glance || slices.ContainsFunc(doubted, isDoubted))
 		cancel()
-		s.isPartial = s.isPartial || !isWhole
+		if !isWhole {
+			s.unread = append(s.unread, t.Dir)
+		}
 		for _, p := range doubted {
 			if !isWhole && isDoubted(p) { // only a whole look forgets a place
 				more = append(more, trap.Place{Path: disk.WithoutLinks(p.Dir), IsProven: p.IsProven})

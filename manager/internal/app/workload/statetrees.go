@@ -88,7 +88,9 @@ func (s *stateSearch) dirsOfUsers(ctx context.Context) []string {
 		b.disposable = append(b.disposable, dirsOf(config.App{Data: app.Disposable})...)
 	}
 	dirs, isWhole := s.UserDirs.of(ctx, users, s.Depth >= BeforeMove, b)
-	s.isPartial = s.isPartial || !isWhole
+	if !isWhole {
+		s.unread = append(s.unread, "/")
+	}
 	return slices.DeleteFunc(dirs, func(dir string) bool { return !s.mayEnter(dir) })
 }
 

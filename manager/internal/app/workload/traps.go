@@ -90,9 +90,8 @@ func (w Workload) trapsOf(outline systemdunit.Outline, host string, traces Trace
 		a.SettingsDirs = search.settingsDirs()
 	}
 	found := trap.Judge(a)
-	if search.isPartial && d.Depth == ForApply {
-		found.Notes = append(found.Notes, "the search for its files has ended early, or could not read all, so it may have missed some. "+
-			"Name the directories that it needs in data. On large disks, a later regent apply --dry-run may find more")
+	if len(search.unread) > 0 && d.Depth == ForApply {
+		found.Notes = append(found.Notes, trap.UnreadNote(search.unread))
 	}
 	return found
 }

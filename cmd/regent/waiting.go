@@ -214,9 +214,10 @@ func (w *waiter) addCause(err error) {
 // howToEnd says how to end the wait, and what that leaves behind.
 func howToEnd(cmd *cobra.Command, connected bool, timeout time.Duration) string {
 	command := title(cmd)
+	isDryRun, _ := cmd.Flags().GetBool("dry-run") // most commands lack that flag
 	after := "The cluster may keep working on the command. To check, run: regent status"
 	switch {
-	case !connected, harmless(cmd), command == "backup":
+	case !connected, harmless(cmd), isDryRun, command == "backup":
 		after = "That changes nothing in the cluster"
 	case command == "rpc", command == "spawn":
 		after = "The function may still run on the node"

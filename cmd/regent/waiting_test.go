@@ -45,6 +45,16 @@ func waiting(t *testing.T, args ...string) (expect func(text string)) {
 	}
 }
 
+func TestCtrlCLeavesNothingHalfDoneInADryRun(t *testing.T) {
+	cmd := newRestore()
+	if err := cmd.Flags().Set("dry-run", "true"); err != nil {
+		t.Fatal(err)
+	}
+	if hint := howToEnd(cmd, true, 0); !strings.Contains(hint, "changes nothing") {
+		t.Errorf("the hint is %q", hint)
+	}
+}
+
 func TestWaitingCommandSaysEachNewReason(t *testing.T) {
 	scope.Slow(t)
 	if ownprocess.Done(t) {

@@ -90,8 +90,8 @@ func powerOfWardens(machines []*checkup.Machine) Check {
 	return ok("warden", wardenWorks)
 }
 
-const hintProtection = "run the node as root, or give it these capabilities. With systemd, run: systemctl edit regent, and add to [Service]: " +
-	"AmbientCapabilities=CAP_IPC_LOCK CAP_SYS_NICE CAP_SYS_RESOURCE. In a container, add them with --cap-add"
+const hintProtection = "give the node these capabilities. In a container even root may lack them, so add them there, as with --cap-add. " +
+	"For another user than root, run: systemctl edit regent, and add to [Service]: AmbientCapabilities=CAP_IPC_LOCK CAP_SYS_NICE CAP_SYS_RESOURCE"
 
 // protection warns of nodes that a busy machine can stall. It says nothing if there are none.
 func protection(machines ...*checkup.Machine) []Check {
@@ -115,7 +115,7 @@ func protection(machines ...*checkup.Machine) []Check {
 	}
 	hint := hintProtection
 	if IsPeer(machines[0].Node) {
-		hint = strings.NewReplacer("run the node", "start regent run", "edit regent", "edit YOUR-SERVICE").Replace(hint)
+		hint = strings.NewReplacer("the node", "regent run", "edit regent", "edit YOUR-SERVICE").Replace(hint)
 	}
 	return []Check{warning("protection", hint, "%s", strings.Join(problems, "; "))}
 }

@@ -40,8 +40,6 @@ func (r *Regexp) get() *regexp.Regexp {
 	return r.compiled
 }
 
-func (r *Regexp) String() string { return r.text }
-
 func (r *Regexp) MatchString(s string) bool {
 	return r.get().MatchString(s)
 }
@@ -84,10 +82,6 @@ func (r *Regexp) FindSubmatch(b []byte) [][]byte {
 
 func (r *Regexp) FindAllSubmatch(b []byte, n int) [][][]byte {
 	return r.get().FindAllSubmatch(b, n)
-}
-
-func (r *Regexp) ReplaceAll(b, with []byte) []byte {
-	return r.get().ReplaceAll(b, with)
 }
 
 func (r *Regexp) ReplaceAllString(s, with string) string {

@@ -23,7 +23,7 @@ type request struct {
 	Blurred bool `json:"blurred,omitempty"` // in the second request: the standby has got no instant
 	Same    bool `json:"same,omitempty"`    // in the second request: the standby has had all these files before
 
-	// These are for the talks of a command about the app's whole group. See groupserve.go.
+	// These are for the talks of a command about the app's whole group. See errands.go.
 	Errand errand `json:"errand,omitempty"`
 	Dir    string `json:"dir,omitempty"` // of the backup; only the node on the command's machine gets it
 }

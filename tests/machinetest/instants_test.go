@@ -3,6 +3,10 @@ package machinetest
 import (
 	"testing"
 	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/appdata"
+	"github.com/regent/regent/policy/machine"
 )
 
 func blurredOn(names ...string) func(*keptCluster) {
@@ -58,4 +62,37 @@ func TestADatabaseWithoutInstantsMovesWithoutALoss(t *testing.T) {
 	k.run(3 * time.Minute)
 	k.order("n2", takeMyapp, "ok")
 	k.want("n2", 1, 0)
+}
+
+// A standby can die between the commits of two members. The simulation hardly ever loses the holder just then.
+func TestAGroupFailsOverOnlyToOneMoment(t *testing.T) {
+	instant := func(at policy.Time) appdata.Report {
+		r := incompleteCopy
+		r.Copy = appdata.CopyReport{Every: policy.Duration(time.Minute), Made: at, Instant: true, Origin: appdata.Origin{Node: "n1@h", At: at}}
+		return r
+	}
+	for want, ofVip := range map[string][2]policy.Time{"n2": {1000, 1000}, "n3": {2000, 1000}, "": {2000, 2000}} {
+		t.Run("to "+want, func(t *testing.T) {
+			c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)), startedAtBoot(distributedApp(specOf("vip", "n1", "n2", "n3"))))
+			c.voters = 3
+			for i := range c.apps {
+				c.apps[i].HasData = true
+				c.apps[i].Spec.Together = []policy.App{"vip", "myapp"}
+			}
+			for i, n := range c.nodes {
+				myapp, vip := ownData, ownData
+				if i > 0 {
+					myapp, vip = instant(1000), instant(ofVip[i-1])
+				}
+				n.boot()
+				n.findsData(myapp)
+				n.step(machine.DataChecked{App: "vip", Report: vip})
+			}
+			c.run(10 * time.Second)
+			c.wantOn("n1")
+			c.node("n1").kill()
+			c.run(10 * time.Minute)
+			c.wantOn(want)
+		})
+	}
 }

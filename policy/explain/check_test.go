@@ -8,6 +8,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/policy/trouble"
 	"github.com/regent/regent/policy/trouble/fault"
 )
 
@@ -151,5 +152,26 @@ func TestVoterWithAFullDiskDoesNotCountForTheQuorum(t *testing.T) {
 	}
 	if loss := QuorumLoss(d, "n1@h"); !strings.Contains(loss, "not counted: n3@h") {
 		t.Errorf("without another voter: %q", loss)
+	}
+}
+
+func TestAGroupThatAwaitsItsRestoreHasOneTrouble(t *testing.T) {
+	d := healthy()
+	stopped := d.Apps[0]
+	stopped.State, stopped.Cause, stopped.Node = status.AppStopped, status.CauseStopped, ""
+	stopped.Order = &policy.Order{Verb: policy.OrderStop, Name: "a", Reason: Restore{Start: "c"}.Stop().Reason}
+	stopped.Together = []policy.App{"a", "b", "c"}
+	d.Apps = []status.App{stopped, stopped, stopped, stopped}
+	for i, name := range []policy.App{"a", "b", "c", "job"} {
+		d.Apps[i].Name = name
+	}
+	d.Apps[0].Halt = status.HaltOrdered
+	d.Apps[3].Follows, d.Apps[3].Together = "a", nil
+	troubles := Troubles(d)
+	isRight := func(t trouble.Trouble) bool {
+		return t.Members == "b, c" && strings.HasSuffix(t.Advice, "regent start b")
+	}
+	if len(troubles) != 2 || !isRight(troubles[0]) || !isRight(troubles[1]) {
+		t.Errorf("got %+v", troubles)
 	}
 }

@@ -32,8 +32,10 @@ func (r Restore) Stop() Action {
 	return stop
 }
 
-func isStoppedForRestore(a *status.App) bool {
-	return a.Order.Is(policy.OrderStop) && a.Order.Reason == restoreReason
+// awaitsRestore leaves out a job, which follows its app, and a member that was stopped before.
+func awaitsRestore(d *status.Document, a *status.App) bool {
+	isStopped := a.Order.Is(policy.OrderStop) && a.Order.Reason == restoreReason
+	return isStopped && a.Follows == "" && !isHalted(d, a)
 }
 
 // RestoreOf previews a restore that node n takes. The next start is there.

@@ -39,10 +39,11 @@ func (f *finder) outage(a *status.App) {
 		t.Advice = fmt.Sprintf("Check the firewall there. If the port is closed on purpose, run: regent reset %s --forget-ports", a.Name)
 	case sitsOutRehearsal(f.Document, a):
 		return
-	case isStoppedForRestore(a):
-		t.Kind = trouble.Interrupted
+	case awaitsRestore(f.Document, a):
+		t.Kind = trouble.Restoring
 		t.Text = fmt.Sprintf("%s is stopped for a restore of its data", a.Name)
-		t.Advice = fmt.Sprintf("If regent restore no longer runs, run it again, and then run: regent start %s", a.Name)
+		first := append(unhalted(f.Document, a.Group()), a.Name)[0] // the same advice for all members gives one line
+		t.Advice = fmt.Sprintf("If regent restore no longer runs, run it again, and then run: regent start %s", first)
 	case f.Lacks(a):
 		t.Kind = trouble.AppDown
 		if a.IsChanging() {

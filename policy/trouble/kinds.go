@@ -44,6 +44,7 @@ const (
 	AppDown         Kind = "app_down"
 	AppChanging     Kind = "app_changing"
 	Interrupted     Kind = "interrupted"
+	Restoring       Kind = "restoring"
 	LeaseEnds       Kind = "lease_ends"
 	Unreachable     Kind = "unreachable"
 	Unannounced     Kind = "unannounced"
@@ -189,6 +190,7 @@ var Table = []Row{
 	{Kind: AppDown, Level: Down, Fails: true, Alert: "RegentAppDown", Meaning: "an app should run, but does not"},
 	{Kind: AppChanging, Level: Down, Alert: "RegentAppDown", Meaning: "an app should run, but is still starting, stopping or failing over"},
 	{Kind: Interrupted, Level: Down, Fails: true, Alert: "RegentAppDown", Meaning: "an app is down on its owner, as during an upgrade"},
+	{Kind: Restoring, Level: Down, Fails: true, Meaning: "`regent restore` has stopped an app, and has not started it again"},
 	{Kind: LeaseEnds, Level: Down, Fails: true, Alert: "RegentNoQuorum", Meaning: "an app runs only until its lease ends"},
 	{Kind: Unreachable, Level: Down, Fails: true, Meaning: "other nodes can no longer connect to an app"},
 	{Kind: Unannounced, Level: Down, Fails: true, Meaning: "`announce` has not yet succeeded on this owner"},

@@ -28,7 +28,8 @@ var patienceOfKind = map[trouble.Kind]time.Duration{
 	trouble.NodeDown:    brief,
 	trouble.VotersDown:  brief,
 	trouble.Interrupted: forFailover, // an upgrade of its package restarts it
-	trouble.NoNotifier:  forRestart,  // the admin sets up one machine after the other
+	trouble.Restoring:   forMove,
+	trouble.NoNotifier:  forRestart, // the admin sets up one machine after the other
 	trouble.NoHTTP:      forRestart,
 	trouble.FilesWrong:  15 * time.Minute,
 	trouble.Replaced:    15 * time.Minute,

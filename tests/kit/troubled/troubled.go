@@ -135,6 +135,7 @@ var examples = map[trouble.Kind]func(cluster){
 	trouble.AppDown:         func(c cluster) { c.stop(status.AppFailed, status.CauseFailed) },
 	trouble.AppChanging:     func(c cluster) { c.stop(status.AppFailingOver, status.CauseProof) },
 	trouble.Interrupted:     func(c cluster) { c.web.Interrupted, c.web.Check = true, "down: somebody has stopped its unit" },
+	trouble.Restoring:       cluster.stopForRestore,
 	trouble.LeaseEnds:       cluster.loseQuorum,
 	trouble.Unreachable:     func(c cluster) { c.web.Unreachable = []standby.Port{{Error: "timeout"}} },
 	trouble.Crashing:        func(c cluster) { c.web.Restarts = 2 },
@@ -227,4 +228,9 @@ var examples = map[trouble.Kind]func(cluster){
 	trouble.OpenServer:         nodeRemark(trouble.OpenServer),
 
 	trouble.OtherRemark: remark("of_a_newer_node"),
+}
+
+func (c cluster) stopForRestore() {
+	c.stop(status.AppStopped, status.CauseStopped)
+	c.web.Order = &policy.Order{Verb: policy.OrderStop, Reason: "regent restore is under way"}
 }

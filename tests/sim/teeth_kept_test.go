@@ -32,7 +32,7 @@ var keptTeeth = []tooth{
 	keptTooth("the release waits for no copy", "C4|I5|I6", edit{inMachine + "owner.go", " || a.awaitsLastCopy()", ""}),
 	keptTooth("the stop waits for no copy", "C5", edit{fileCopies, "return k.head.move.HoldsStop() &&", "return false &&"}),
 	keptTooth("the best standby trails a worse one", "C7", edit{"policy/appdata/standby.go", "source.Trails = ", "source.Trails = false && "}),
-	keptTooth("group: it fails over to two moments", "C9", edit{inMachine + "holder.go", "p.Mixed = m.isMixedOn(h.app, n)", ""}),
+	moveTooth("group: it fails over to two moments", "TestAGroupFailsOverOnlyToOneMoment", edit{inMachine + "holder.go", "p.Mixed = m.isMixedOn(h.app, n)", ""}),
 	keptTooth("group: a failing member holds no other back", "C6", edit{fileGroup, "return own.State == Fit && other.State == Fit", "return false"}),
 	keptTooth("snapshot: a copy leaves no stamp on the holder", "C1", edit{fileBehind, "return bringsChanges &&", "return false &&"}),
 	keptTooth("snapshot: a standby trusts a store that went back", "C1", edit{fileDescent, "; isCutOff {", "; isCutOff && false {"}),

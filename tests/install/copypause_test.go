@@ -129,7 +129,8 @@ func TestPausesStopWhenTheyEndAnApp(t *testing.T) {
 			if kind == "compose" {
 				prepare += withDocker(t, project) + pythonImage
 			}
-			c.start(t, "{"+keys+", "+pausedData+"}", prepare)
+			// The server rewrites its file in place, so a standby would keep its last instant, and take no copy from b.
+			c.start(t, "{"+keys+", "+pausedData+", database_copies: use}", prepare)
 			const deaths = "echo deaths: $(wc -l </var/log/deaths)."
 			c.a.awaits(t, "sudo regent status", "web gets no more pauses, because it has ended twice right after one")
 			c.a.despite(t, electing, "sudo regent takeover web --to regent@b")

@@ -68,7 +68,7 @@ volumes: {db: }' >compose.yaml`
 	c.a.run(t, backup)
 	c.a.asRoot(t, "sed -i s/shop:1/shop:2/ /srv/shop/compose.yaml; regent restart shop")
 	allHave(volume+"/version", "2")
-	c.a.run(t, back)
+	c.a.run(t, strings.Replace(back, "regent restore", "regent restore --yes", 1))
 	allHave(volume+"/version", "1")
 	c.awaitCalm(t)
 	c.a.despite(t, electing, "sudo regent takeover shop --to regent@b")

@@ -77,7 +77,7 @@ func (s *store) warnOfElections(b *kv.Store) {
 func (s *store) look(look candidate.Look, running bool) {
 	l, err := s.tryLook(look)
 	if last := s.Conn.LastError(); errors.Is(last, nats.ErrMaxSubscriptionsExceeded) && !s.wasLimited && !running {
-		s.post(candidate.Stop{Failure: candidate.End{Reason: candidate.GaveUp, Text: last.Error(), Hint: "a candidate needs 3 subscriptions, and each further function of a program 2. Raise max_subscriptions of this NATS account"}})
+		s.post(candidate.Stop{Failure: candidate.End{Reason: candidate.GaveUp, Text: last.Error(), Hint: "a candidate needs 3 subscriptions. Raise max_subscriptions of this NATS account. A Go program needs 2 more for each further function"}})
 	}
 	if err != nil {
 		l = candidate.Looked{Error: s.explain(err)}

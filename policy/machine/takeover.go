@@ -217,11 +217,13 @@ func (m *Machine) ask(a *app) {
 	if !command && (m.awaitsOtherTakeovers(a) || m.live(next) && (next.Command || !a.Spec.Better(m.cfg.Self, next.Node))) {
 		return
 	}
+	isAwaited := !command && m.isAwaitedByPerson(a)
 	a.askedInSpec = a.specVersion
 	m.agenda.takeovers += len(m.groupOrSelf(a))
 	m.write(a, OpAsk, func(rec *policy.AppRecord) {
 		rec.Next = m.slot()
 		rec.Next.Command = command
+		rec.Next.Awaited = isAwaited
 	})
 }
 

@@ -51,7 +51,7 @@ func (m *facts) leavesAsPlanned(head *app) bool {
 
 // gainsNothingByWaiting reports whether a part of the group is down anyway, or a person waits for this very move.
 func (m *facts) gainsNothingByWaiting(head *app) bool {
-	if m.urgentStopReason(head) != "" || head.rec == nil || head.rec.Next.Command {
+	if m.urgentStopReason(head) != "" || head.rec == nil || head.rec.Next.Command || head.rec.Next.Awaited {
 		return true
 	}
 	for _, b := range m.groupOrSelf(head) {

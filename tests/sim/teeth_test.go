@@ -443,6 +443,9 @@ var packageTeeth = []tooth{
 	{name: "a drain stops all apps at once", pkg: "tests/machinetest", by: "TestPlannedMovesTakeTurns", edits: []edit{
 		{inMachine + "turn.go", "case m.mayLeaveNow(head):", "case true:"},
 	}},
+	{name: "a permit waits for its turn", pkg: "tests/machinetest", by: "TestPermitDoesNotWaitForOtherMoves", edits: []edit{
+		{inMachine + "turn.go", " || head.rec.Next.Awaited", ""},
+	}},
 	{name: "a drain stops a dependency during the start of its dependant", pkg: "tests/machinetest", by: "TestADependencyLeavesFirst", edits: []edit{
 		{inMachine + "turn.go", "!m.leavesAfterDependency(head) && ", ""},
 	}},

@@ -39,6 +39,7 @@ func (r *rig) asks(command bool) func(*policy.AppRecord) {
 	return func(rec *policy.AppRecord) {
 		rec.Next = r.mySlot(0, "")
 		rec.Next.Command = command
+		rec.Next.Awaited = !command // these tests ask by priority only while a start command waits
 	}
 }
 
